@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use crate::control::member_ref::MemberRef;
 use crate::daemon::status::ActiveTuning;
-use crate::util::member_names::called;
 
 /// The response of `GET /v1/info`.
 #[derive(Deserialize)]
@@ -70,20 +70,6 @@ impl Member {
     }
 }
 
-/// The address and name of a member. The name is empty if it has none.
-#[derive(Debug, Deserialize, PartialEq, Serialize)]
-pub(crate) struct MemberRef {
-    pub(crate) addr: String,
-    pub(crate) name: String,
-}
-
-impl MemberRef {
-    /// Returns the member's name, or its address if it has no name.
-    pub(crate) fn label(&self) -> &str {
-        called(&self.name, &self.addr)
-    }
-}
-
 /// One event in the stream of `GET /v1/events`.
 #[derive(Deserialize)]
 pub(crate) struct Entry {
@@ -131,15 +117,6 @@ impl Response {
 #[derive(Deserialize)]
 pub(crate) struct Target {
     pub(crate) member: MemberRef,
-}
-
-/// The response of `POST /v1/forget`.
-#[derive(Deserialize)]
-pub(crate) struct ForgetResponse {
-    pub(crate) listed: bool,
-    /// The members that were forgotten. Absent in responses from 0.1.0 agents.
-    #[serde(default)]
-    pub(crate) members: Vec<MemberRef>,
 }
 
 /// The body of a response with an error status.

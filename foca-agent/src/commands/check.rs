@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use foca_runtime_tokio::crypto::{Plaintext, SealingKey};
+use foca_runtime_tokio::crypto::Plaintext;
 use foca_runtime_tokio::io::Instant;
 use foca_runtime_tokio::protocol::Node;
 use tracing::warn;
@@ -14,6 +14,7 @@ use crate::daemon::address::is_assigned;
 use crate::daemon::bind::Addresses;
 use crate::daemon::http;
 use crate::daemon::startup::{DEFAULT_NAME_VAR, Startup};
+use crate::daemon::status::ActiveTuning;
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
@@ -66,11 +67,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
     let sealed = match (keys.as_deref(), policy.source()) {
         (Some(keys), Some(source)) => {
-            let ids: Vec<String> = keys
-                .iter()
-                .map(SealingKey::id)
-                .map(|id| id.to_string())
-                .collect();
+            let ids: Vec<String> = keys.iter().map(|key| key.id().to_string()).collect();
             format!("# key {}, from {source}\n", ids.join(", "))
         }
         _ => "# no secret: nothing is encrypted or authenticated\n".to_owned(),
@@ -97,12 +94,8 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
 /// follow the profile.
 fn describe_tuning(options: &AgentOptions) -> String {
     let config = options.tuning.apply(&options.run.profile.config());
-    format!(
-        "# probe interval {}s, pause tolerance {}s, datagram size {}\n",
-        config.probe_period.as_secs_f64(),
-        config.pause_tolerance.as_secs_f64(),
-        config.datagram_bytes_max
-    )
+    let [_transport, others @ ..] = ActiveTuning::new(&config, options.transport).describe();
+    format!("# {}\n", others.join(", "))
 }
 
 /// Warns if `addr` is not an address of this host. That is not an error, because the configuration

@@ -6,8 +6,8 @@ use crate::Failure;
 use crate::cli::client_args::ForgetOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{note, print_json};
-use crate::client::schema::ForgetResponse;
 use crate::client::selector::Selector;
+use crate::control::events::ForgetResponse;
 use crate::util::member_names::with_name;
 
 pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
@@ -29,7 +29,9 @@ pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
     if options.client.json {
         print_json(&response)?;
     }
-    let ForgetResponse { listed, members } = parse(&response)?;
+    let ForgetResponse {
+        listed, members, ..
+    } = parse(&response)?;
     for member in members {
         note(format!("forgot {}", with_name(member.addr, &member.name)));
     }

@@ -26,6 +26,7 @@ use crate::Failure;
 use crate::cli::args::KeysOptions;
 use crate::daemon::address;
 use crate::keyring::encryption_policy::cluster_tag;
+use crate::keyring::report::key_name;
 use crate::keyring::source::Source;
 use crate::util::stdout::put;
 
@@ -48,29 +49,33 @@ const RECV_BUFFER_BYTES: usize = 2_048;
 /// The ID of the key that a datagram is encrypted with, or `None` for plaintext.
 type SealedWith = Option<KeyId>;
 
+/// The keys to test, and the settings of the members.
+struct Prober {
+    keys: Vec<SealingKey>,
+    cluster: ClusterTag,
+    transports: Transports,
+}
+
 /// Prints the keys that each member accepts and uses. Succeeds only if every member accepts all
 /// configured keys, and encrypts with no key other than the first.
 pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     let source = Source::find(options.secret_file.as_deref());
     let source = source.ok_or_else(|| Failure::Secret("--secret-file is missing".to_owned()))?;
     let cluster = cluster_tag(options.cluster.as_deref());
-    let keys = source.read(cluster)?.keys(cluster);
-    let keys = Arc::new(keys.map_err(|error| Failure::Secret(error.to_string()))?);
+    let prober = Arc::new(Prober {
+        keys: source.keys(cluster)?,
+        cluster,
+        transports: options.transport,
+    });
     let members = options
         .members
         .iter()
         .map(|text| address::seed("ADDR", text));
     let members: Vec<_> = members.collect::<Result<_, _>>()?;
 
-    let tasks = members.iter().map(|member| {
-        let keys = Arc::clone(&keys);
-        spawn(check_host(
-            member.to_string(),
-            keys,
-            cluster,
-            options.transport,
-        ))
-    });
+    let tasks = members
+        .iter()
+        .map(|member| spawn(check_host(member.to_string(), Arc::clone(&prober))));
     // Spawn all checks before awaiting the first.
     let tasks: Vec<_> = tasks.collect();
     let mut incomplete = 0;
@@ -78,7 +83,7 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     for task in tasks {
         for report in task.await.map_err(runtime_failure)? {
             lines += 1;
-            incomplete += usize::from(!report.is_ready(&keys));
+            incomplete += usize::from(!report.is_ready(&prober.keys));
             put(&format!("{report}\n"))?;
         }
     }
@@ -97,18 +102,13 @@ fn runtime_failure(problem: impl ToString) -> Failure {
 
 /// Tests the keys at every address that a host name resolves to, because each address may be a
 /// different member. Returns one report per member.
-async fn check_host(
-    member: String,
-    keys: Arc<Vec<SealingKey>>,
-    cluster: ClusterTag,
-    transports: Transports,
-) -> Vec<KeyReport> {
+async fn check_host(member: String, prober: Arc<Prober>) -> Vec<KeyReport> {
     let addrs = match resolve(&member).await {
         Ok(addrs) => addrs,
         Err(error) => return vec![KeyReport::empty(member, Some(error))],
     };
     let tasks = addrs.into_iter().map(|addr| {
-        let check = KeyReport::check(member.clone(), addr, Arc::clone(&keys), cluster, transports);
+        let check = KeyReport::check(member.clone(), addr, Arc::clone(&prober));
         (addr, spawn(check))
     });
     let tasks: Vec<_> = tasks.collect();
@@ -158,37 +158,22 @@ impl KeyReport {
         }
     }
 
-    async fn check(
-        member: String,
-        addr: SocketAddr,
-        keys: Arc<Vec<SealingKey>>,
-        cluster: ClusterTag,
-        transports: Transports,
-    ) -> Self {
+    async fn check(member: String, addr: SocketAddr, prober: Arc<Prober>) -> Self {
         let _permit = PERMITS.acquire().await;
         let mut report = Self::empty(member, None);
-        report.tried_tcp = transports != Transports::Udp;
-        for key in keys.iter() {
-            report
-                .try_key(addr, Some(key.id()), &keys, cluster, transports)
-                .await;
+        report.tried_tcp = prober.transports != Transports::Udp;
+        for key in &prober.keys {
+            report.try_key(addr, Some(key.id()), &prober).await;
         }
         if report.accepts.is_empty() {
             // Try plaintext only as a last resort, because members with a secret log the attempt.
-            report.try_key(addr, None, &keys, cluster, transports).await;
+            report.try_key(addr, None, &prober).await;
         }
         report
     }
 
-    async fn try_key(
-        &mut self,
-        addr: SocketAddr,
-        key_id: SealedWith,
-        keys: &[SealingKey],
-        cluster: ClusterTag,
-        transports: Transports,
-    ) {
-        match probe_key(addr, key_id, keys, cluster, transports).await {
+    async fn try_key(&mut self, addr: SocketAddr, key_id: SealedWith, prober: &Prober) {
+        match probe_key(addr, key_id, prober).await {
             Ok(None) => {}
             Ok(Some(sealed_with)) => {
                 self.accepts.push(key_id);
@@ -223,11 +208,10 @@ impl KeyReport {
 async fn probe_key(
     target: SocketAddr,
     key_id: SealedWith,
-    keys: &[SealingKey],
-    cluster: ClusterTag,
-    transports: Transports,
+    prober: &Prober,
 ) -> io::Result<Option<SealedWith>> {
-    let new_envelope = || envelope(key_id, keys, cluster);
+    let new_envelope = || envelope(key_id, prober);
+    let transports = prober.transports;
     // A member responds only on its first transport, which may be either during a switch.
     let order: &[Transports] = if transports == Transports::UdpTcp {
         &[Transports::Udp, Transports::Tcp]
@@ -391,12 +375,9 @@ async fn exchange(
 }
 
 /// Builds the encryption layer for one test. It encrypts datagrams with the key `key_id`, or sends
-/// plaintext for `None`, and decrypts with any of `keys`.
-fn envelope(
-    key_id: SealedWith,
-    keys: &[SealingKey],
-    cluster: ClusterTag,
-) -> io::Result<SealedEnvelope> {
+/// plaintext for `None`, and decrypts with any configured key.
+fn envelope(key_id: SealedWith, prober: &Prober) -> io::Result<SealedEnvelope> {
+    let keys = &prober.keys;
     let mut random = [0; 12];
     getrandom::fill(&mut random)?;
     let first = keys.iter().filter(|key| Some(key.id()) == key_id);
@@ -406,15 +387,12 @@ fn envelope(
     let envelope = envelope.map_err(io::Error::other)?;
     Ok(match key_id {
         Some(_) => envelope,
-        None => envelope.with_plaintext(Plaintext::Send, cluster),
+        None => envelope.with_plaintext(Plaintext::Send, prober.cluster),
     })
 }
 
 impl fmt::Display for KeyReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |key_id: &SealedWith| {
-            key_id.map_or_else(|| "plaintext".to_owned(), |id| id.to_string())
-        };
         write!(f, "{}  ", self.member)?;
         match (&self.accepts[..], &self.problem) {
             ([], Some(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
@@ -436,8 +414,8 @@ impl fmt::Display for KeyReport {
                 })
             }
             (accepts, _) => {
-                let accepts: Vec<String> = accepts.iter().map(name).collect();
-                let seals: Vec<String> = self.seals.iter().map(name).collect();
+                let accepts: Vec<String> = accepts.iter().map(|id| key_name(*id)).collect();
+                let seals: Vec<String> = self.seals.iter().map(|id| key_name(*id)).collect();
                 write!(
                     f,
                     "accepts {}, sends {}",

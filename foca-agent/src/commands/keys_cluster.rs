@@ -104,8 +104,7 @@ fn verdict(rows: &[Row]) -> String {
 /// Returns the key ID of each secret in the file at `path`, in the order of the file.
 fn key_ids(path: &Path, cluster: &str) -> Result<Vec<String>, Failure> {
     let cluster = cluster_tag(Some(cluster).filter(|name| !name.is_empty()));
-    let keys = Source::File(path.to_owned()).read(cluster)?.keys(cluster);
-    let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
+    let keys = Source::File(path.to_owned()).keys(cluster)?;
     Ok(keys.iter().map(|key| key.id().to_string()).collect())
 }
 

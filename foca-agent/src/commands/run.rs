@@ -13,7 +13,6 @@ use crate::daemon::context::Context;
 use crate::daemon::event_log::EventLog;
 use crate::daemon::http;
 use crate::daemon::lifecycle::run_until_signal;
-use crate::daemon::lifecycle_requests::Requests;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
 use crate::daemon::signals::Signals;
@@ -97,7 +96,7 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
         handle: node.handle.clone(),
         options: Arc::new(options.clone()),
         tags: LocalTags::new(&node.handle, startup.layers),
-        requests: Arc::new(Requests::new()),
+        requests: Arc::default(),
         has_secret: rotation.is_some(),
     };
     let services = Services::start(context, files, listeners, hangups, rotation)?;

@@ -11,7 +11,8 @@ use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 
 use crate::control::filter_check::{check_filters, explain_no_match};
-use crate::control::query::{MemberRef, parse_filters};
+use crate::control::member_ref::MemberRef;
+use crate::control::query::parse_filters;
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::daemon::forget::{address_event, forget, member_events};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
@@ -42,34 +43,28 @@ enum Departure {
     Left,
 }
 
-#[derive(Serialize)]
-struct EmptyResponse {}
-
-#[derive(Serialize)]
-struct ForgetResponse {
+/// Responses from 0.1.0 agents have only `listed`.
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct ForgetResponse {
     /// Whether this agent's member list contained any of the members to forget.
-    listed: bool,
+    pub(crate) listed: bool,
     /// The number of members removed from this agent's roster.
     forgotten: usize,
-    members: Vec<MemberRef>,
+    pub(crate) members: Vec<MemberRef>,
 }
 
 /// The effect of a forget request: the events to broadcast, and the members that those events
 /// remove from this agent's roster.
 struct Removal {
     events: Vec<NamedEvent>,
-    members: Vec<MemberRef>,
+    members: Vec<Arc<MemberView>>,
 }
 
 impl Removal {
-    fn new(members: &[Arc<MemberView>]) -> Self {
-        Self {
-            events: member_events(members),
-            members: members
-                .iter()
-                .map(|member| MemberRef::new(member))
-                .collect(),
-        }
+    fn new(members: Vec<Arc<MemberView>>) -> Self {
+        let events = member_events(&members);
+        Self { events, members }
     }
 }
 
@@ -86,7 +81,7 @@ pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>,
         return Err(bad_request("bad_name", message));
     }
     broadcast(handle, &NamedEvent::new(name, payload))?;
-    let mut response = json(&EmptyResponse {});
+    let mut response = json(&serde_json::json!({}));
     *response.status_mut() = StatusCode::ACCEPTED;
     Ok(response)
 }
@@ -119,7 +114,10 @@ pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>
     Ok(json(&ForgetResponse {
         listed: !members.is_empty(),
         forgotten: members.len(),
-        members,
+        members: members
+            .iter()
+            .map(|member| MemberRef::new(member))
+            .collect(),
     }))
 }
 
@@ -137,7 +135,7 @@ fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
         matching.partition(|member| member.state.is_active());
     let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
     match (&departed[..], addr) {
-        ([_], _) => Ok(Removal::new(&departed)),
+        ([_], _) => Ok(Removal::new(departed)),
         ([], _) if !active.is_empty() => {
             let message = format!(
                 "{selector} is active: only members that are down or left can be forgotten"
@@ -198,7 +196,7 @@ fn forget_matching(
             &filters,
             tags,
         ))),
-        _ => Ok(Removal::new(&members)),
+        _ => Ok(Removal::new(members)),
     }
 }
 

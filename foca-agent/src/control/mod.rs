@@ -3,11 +3,12 @@
 //! Access is controlled by the permissions of the socket file.
 
 pub(crate) mod directory;
-mod events;
+pub(crate) mod events;
 pub(crate) mod filter_check;
 pub(crate) mod join;
 mod lifecycle;
 mod listener;
+pub(crate) mod member_ref;
 pub(crate) mod pid_link;
 mod query;
 pub(crate) mod request;
@@ -110,12 +111,7 @@ impl Control {
         limits.connections_max = CONNECTIONS_MAX;
         limits.body_bytes_max = BODY_BYTES_MAX;
         let rejections = service.rejections();
-        let routes = Routes {
-            service,
-            tags: context.tags,
-            handle: context.handle,
-            requests: context.requests,
-        };
+        let routes = Routes { service, context };
         serve(listener, routes, limits, rejections).await;
     }
 }

@@ -19,17 +19,16 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::control::filter_check::{check_filters, explain_no_match};
+use crate::control::member_ref::MemberRef;
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::handlers::stderr::split_stderr;
-use crate::util::member_names::{
-    NO_FILTER_MATCH, matches_member, truncated, unknown_current_member,
-};
+use crate::util::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
 
 /// Maximum number of members that one query waits for at a time. This keeps all concurrent queries
 /// together below the runtime's limit on outgoing queries.
 const IN_FLIGHT_MAX: usize = 1_000;
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct QueryRequest {
     name: String,
@@ -39,22 +38,14 @@ struct QueryRequest {
     /// Names or addresses of the members to query. Empty means all members.
     member: Vec<String>,
     /// How long to wait for each member's response, in seconds.
+    #[serde(default = "default_timeout")]
     timeout: u64,
     /// Whether to only list the members that the query would go to, without sending it.
     dry_run: bool,
 }
 
-impl Default for QueryRequest {
-    fn default() -> Self {
-        Self {
-            name: String::new(),
-            payload: String::new(),
-            tag: Vec::new(),
-            member: Vec::new(),
-            timeout: 15,
-            dry_run: false,
-        }
-    }
+const fn default_timeout() -> u64 {
+    15
 }
 
 pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
@@ -73,20 +64,18 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let message = format!("the timeout must be at least 1s and at most {QUERY_TIME_MAX:?}");
         return Err(bad_request("bad_timeout", message));
     }
-    let Targets { members, warnings } = query.select_targets(&handle.view())?;
-    let common = Common {
-        of: members.len(),
-        warnings,
-    };
+    let (members, common) = query.select_targets(&handle.view())?;
     let body = if query.dry_run {
         let lines = members.iter().flat_map(|member| common.line(member, None));
         Body::from(Vec::from_iter(lines))
     } else {
         let is_status = query.name == crate::daemon::status::STATUS;
         let responses = ResponseStream {
-            handle: handle.clone(),
-            query: Arc::new(query),
-            common: Arc::new(common),
+            job: Arc::new(Job {
+                handle: handle.clone(),
+                query,
+                common,
+            }),
             pending: members.into_iter(),
             in_flight: JoinSet::new(),
         };
@@ -102,15 +91,13 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
     Ok(response)
 }
 
-struct Targets {
-    members: Vec<Arc<MemberView>>,
-    warnings: Vec<String>,
-}
-
 impl QueryRequest {
     /// Selects the members to query. Members that are down can be selected, but members that have
     /// left cannot.
-    fn select_targets(&self, view: &View<NodeId>) -> Result<Targets, Problem> {
+    fn select_targets(
+        &self,
+        view: &View<NodeId>,
+    ) -> Result<(Vec<Arc<MemberView>>, Common), Problem> {
         let filters = parse_filters(&self.tag)?;
         let members: Vec<_> = view
             .roster()
@@ -138,18 +125,16 @@ impl QueryRequest {
             is_named && Filter::all_match(&filters, member)
         };
         let selected: Vec<_> = members.iter().filter(is_selected).cloned().collect();
-        match selected.is_empty() {
+        if selected.is_empty() {
             // A misspelt filter must not look like success.
-            true => Err(unknown_member(explain_no_match(
-                NO_FILTER_MATCH,
-                &filters,
-                tags,
-            ))),
-            false => Ok(Targets {
-                members: selected,
-                warnings: findings.iter().map(ToString::to_string).collect(),
-            }),
+            let message = explain_no_match(NO_FILTER_MATCH, &filters, tags);
+            return Err(unknown_member(message));
         }
+        let common = Common {
+            of: selected.len(),
+            warnings: findings.iter().map(ToString::to_string).collect(),
+        };
+        Ok((selected, common))
     }
 }
 
@@ -160,11 +145,16 @@ pub(crate) fn parse_filters(filters: &[String]) -> Result<Vec<Filter>, Problem> 
         .map_err(|problem| bad_request("bad_filter", problem))
 }
 
+/// The state that the queries to all selected members share.
+struct Job {
+    handle: Handle,
+    query: QueryRequest,
+    common: Common,
+}
+
 /// A streaming HTTP body that yields each member's response as it arrives.
 struct ResponseStream {
-    handle: Handle,
-    query: Arc<QueryRequest>,
-    common: Arc<Common>,
+    job: Arc<Job>,
     pending: std::vec::IntoIter<Arc<MemberView<NodeId>>>,
     in_flight: JoinSet<Vec<u8>>,
 }
@@ -181,14 +171,8 @@ impl http_body::Body for ResponseStream {
         while this.in_flight.len() < IN_FLIGHT_MAX
             && let Some(member) = this.pending.next()
         {
-            let handle = this.handle.clone();
-            let query = Arc::clone(&this.query);
-            this.in_flight.spawn(query_member(
-                handle,
-                query,
-                member,
-                Arc::clone(&this.common),
-            ));
+            let job = Arc::clone(&this.job);
+            this.in_flight.spawn(query_member(job, member));
         }
         let line = ready!(this.in_flight.poll_join_next(cx)).and_then(Result::ok);
         Poll::Ready(line.map(|line| Ok(Frame::data(line.into()))))
@@ -235,21 +219,6 @@ struct Reply {
 }
 
 #[derive(Serialize)]
-pub(crate) struct MemberRef {
-    addr: String,
-    name: String,
-}
-
-impl MemberRef {
-    pub(crate) fn new(member: &MemberView) -> Self {
-        Self {
-            addr: member.id.socket_addr().to_string(),
-            name: replace_controls(&truncated(member.name()), &[]).into_owned(),
-        }
-    }
-}
-
-#[derive(Serialize)]
 #[serde(untagged)]
 enum Outcome {
     Response {
@@ -264,16 +233,13 @@ enum Outcome {
     },
 }
 
-async fn query_member(
-    handle: Handle,
-    query: Arc<QueryRequest>,
-    member: Arc<MemberView<NodeId>>,
-    common: Arc<Common>,
-) -> Vec<u8> {
+async fn query_member(job: Arc<Job>, member: Arc<MemberView>) -> Vec<u8> {
+    let query = &job.query;
     let start = Instant::now();
     let time_limit = Duration::from_secs(query.timeout);
     let payload = query.payload.as_bytes();
-    let result = handle
+    let result = job
+        .handle
         .query(&member.id, &query.name, payload, time_limit)
         .await;
     let reply = Reply {
@@ -281,10 +247,10 @@ async fn query_member(
         outcome: match result {
             Ok(text) => Outcome::from_response(0, &text),
             Err(QueryError::Failed { code, text }) => Outcome::from_response(code, &text),
-            Err(cause) => Outcome::from_error(&cause, &query, time_limit),
+            Err(cause) => Outcome::from_error(&cause, query, time_limit),
         },
     };
-    common.line(&member, Some(reply))
+    job.common.line(&member, Some(reply))
 }
 
 impl Outcome {

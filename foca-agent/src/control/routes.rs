@@ -2,13 +2,11 @@
 
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{self, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
 use foca_http::{Body, Problem, StatusService, json};
-use foca_runtime_tokio::Handle;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use tokio::time::timeout;
 use tower_service::Service;
@@ -19,7 +17,7 @@ use crate::control::join::post_join;
 use crate::control::lifecycle::{post_leave, post_reload};
 use crate::control::query::query;
 use crate::control::request::{WARNING_HEADER, bad_request, parse_body};
-use crate::daemon::lifecycle_requests::Requests;
+use crate::daemon::context::Context;
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 
@@ -30,22 +28,21 @@ const SAVE_TIMEOUT: Duration = Duration::from_secs(8);
 #[derive(Clone)]
 pub(crate) struct Routes {
     pub(crate) service: StatusService,
-    pub(crate) tags: LocalTags,
-    pub(crate) handle: Handle,
-    pub(crate) requests: Arc<Requests>,
+    pub(crate) context: Context,
 }
 
 impl Routes {
     async fn post(&self, request: &Request<Bytes>) -> Option<Result<Response<Body>, Problem>> {
+        let handle = &self.context.handle;
         let body = request.body();
         Some(match request.uri().path() {
-            "/v1/event" => post_event(&self.handle, body),
-            "/v1/forget" => post_forget(&self.handle, body),
-            "/v1/join" => post_join(&self.handle, body).await,
-            "/v1/leave" => post_leave(&self.requests).await,
-            "/v1/query" => query(&self.handle, body),
-            "/v1/reload" => post_reload(&self.requests).await,
-            "/v1/tags" => set_tags(&self.tags, body).await,
+            "/v1/event" => post_event(handle, body),
+            "/v1/forget" => post_forget(handle, body),
+            "/v1/join" => post_join(handle, body).await,
+            "/v1/leave" => post_leave(&self.context.requests).await,
+            "/v1/query" => query(handle, body),
+            "/v1/reload" => post_reload(&self.context.requests).await,
+            "/v1/tags" => set_tags(&self.context.tags, body).await,
             _ => return None,
         })
     }
@@ -109,7 +106,7 @@ impl Service<Request<Bytes>> for Routes {
     type Error = Infallible;
     type Future = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut task::Context<'_>) -> Poll<Result<(), Infallible>> {
         Poll::Ready(Ok(()))
     }
 

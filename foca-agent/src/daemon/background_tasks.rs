@@ -16,7 +16,7 @@ use crate::daemon::systemd::Notifier;
 use crate::daemon::tasks::Tasks;
 #[cfg(unix)]
 use crate::handlers::Handlers;
-use crate::keyring::rotation::Rotation;
+use crate::keyring::rotation::{Rotation, watch};
 use crate::persist::files::Files;
 use crate::persist::writer::WriterTask;
 
@@ -48,10 +48,10 @@ impl Services {
         let notifier = Notifier::from_env();
         tasks.spawn(notifier.clone().run(context.handle.clone()));
         if let Some(rotation) = &rotation {
-            tasks.spawn(rotation.watch());
+            tasks.spawn(watch(context.handle.clone(), rotation.allowed_plaintext));
         }
         let keys = rotation.as_ref().map(|rotation| rotation.reporter.clone());
-        let tuning = ActiveTuning::new(&context.handle, context.options.transport);
+        let tuning = ActiveTuning::new(&context.handle.config(), context.options.transport);
         let dispatcher = Dispatcher::new(&context.handle, keys.unwrap_or_default(), tuning.clone());
         let (service, history) = StatusService::without_thread(&context.handle);
         tasks.spawn(history);

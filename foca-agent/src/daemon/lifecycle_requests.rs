@@ -2,12 +2,14 @@
 
 #![cfg_attr(not(unix), allow(dead_code, reason = "there is no control socket"))]
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::timeout;
+
+use crate::util::mutex::lock;
 
 /// Maximum time for which the agent delays its exit in order to respond to clients that requested
 /// the leave.
@@ -34,6 +36,7 @@ pub(crate) struct LeaveReport {
 }
 
 /// The reload and leave requests that the agent has yet to complete.
+#[derive(Default)]
 pub(crate) struct Requests {
     reload: Notify,
     /// A channel to each client that is waiting for the result of a reload. There is at most one
@@ -44,21 +47,12 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub(crate) fn new() -> Self {
-        Self {
-            reload: Notify::new(),
-            reload_clients: Mutex::default(),
-            leave: Notify::new(),
-            left: watch::channel(None).0,
-        }
-    }
-
     /// Requests a reload and waits for its result. A reload that is already in progress does not
     /// count.
     pub(crate) async fn reload(&self) -> Option<ReloadReport> {
         let (client, report) = oneshot::channel();
-        self.reload_clients().retain(|client| !client.is_closed());
-        self.reload_clients().push(client);
+        lock(&self.reload_clients).retain(|client| !client.is_closed());
+        lock(&self.reload_clients).push(client);
         self.reload.notify_one();
         report.await.ok()
     }
@@ -66,16 +60,10 @@ impl Requests {
     /// Waits until a reload is requested. Returns one channel per requesting client, on which to
     /// send the result. Cancel safe.
     pub(crate) async fn next_reload(&self) -> Vec<oneshot::Sender<ReloadReport>> {
-        while self.reload_clients().is_empty() {
+        while lock(&self.reload_clients).is_empty() {
             self.reload.notified().await;
         }
-        std::mem::take(&mut self.reload_clients())
-    }
-
-    fn reload_clients(&self) -> MutexGuard<'_, Vec<oneshot::Sender<ReloadReport>>> {
-        self.reload_clients
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        std::mem::take(&mut lock(&self.reload_clients))
     }
 
     /// Requests a graceful leave, and returns its result just before the agent exits.

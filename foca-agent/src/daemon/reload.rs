@@ -1,6 +1,6 @@
 //! Reloading of the config file, the secret and the tags on SIGHUP or on request.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use foca_runtime_tokio::Secret;
 use tokio::task::spawn_blocking;
@@ -22,6 +22,7 @@ use crate::keyring::source::Source;
 use crate::persist::files::check_distinct_paths;
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{self as tags, Tags, describe};
+use crate::util::mutex::lock;
 
 /// The options whose changes take effect on a reload. Changing any other option requires a restart.
 const RELOADABLE: [&str; 3] = ["secret-file", "tag", "tags"];
@@ -73,7 +74,7 @@ impl Reloader {
             self.notifier.reloaded(&self.context.handle);
             for client in clients {
                 // The client may have timed out.
-                let _ = client.send(log.report().clone());
+                let _ = client.send(lock(&log.report).clone());
             }
         }
     }
@@ -136,7 +137,7 @@ impl Reloader {
                 changed.join(", ")
             );
         }
-        log.report().restart = changed.into_iter().map(str::to_owned).collect();
+        lock(&log.report).restart = changed.into_iter().map(str::to_owned).collect();
     }
 }
 
@@ -148,27 +149,23 @@ struct ReloadLog {
 }
 
 impl ReloadLog {
-    fn report(&self) -> MutexGuard<'_, ReloadReport> {
-        self.report.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn has_failed(&self) -> bool {
-        !self.report().errors.is_empty()
+        !lock(&self.report).errors.is_empty()
     }
 
     fn info(&self, message: String) {
         info!("{}: {message}", self.cause);
-        self.report().messages.push(message);
+        lock(&self.report).messages.push(message);
     }
 
     fn warn(&self, message: String) {
         warn!("{}: {message}", self.cause);
-        self.report().warnings.push(message);
+        lock(&self.report).warnings.push(message);
     }
 
     fn error(&self, message: String) {
         error!("{}: {message}", self.cause);
-        self.report().errors.push(message);
+        lock(&self.report).errors.push(message);
     }
 }
 
@@ -201,7 +198,7 @@ async fn read_secret(
 ) -> Option<(Source, Secret)> {
     let source = Source::find(options.secret_file.as_deref());
     match (rotation, source) {
-        (Some(rotation), Some(source)) => match rotation.read(source.clone()).await {
+        (Some(rotation), Some(source)) => match source.load(rotation.cluster).await {
             Ok(secret) => return Some((source, secret)),
             Err(failure) => log.error(format!("keeping the current secret: {failure}")),
         },

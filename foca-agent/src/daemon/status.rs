@@ -3,8 +3,10 @@
 use std::net::SocketAddr;
 
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
-use foca_runtime_tokio::{Handle, Transports};
+use foca_runtime_tokio::{Config, Handle, Transports};
 use serde::{Deserialize, Serialize};
+
+use crate::util::member_names::printable;
 
 /// Name of the built-in query that every agent responds to with its [`Status`].
 pub(crate) const STATUS: &str = "_status";
@@ -40,8 +42,7 @@ pub(crate) struct ActiveTuning {
 }
 
 impl ActiveTuning {
-    pub(crate) fn new(handle: &Handle, transports: Transports) -> Self {
-        let config = handle.config();
+    pub(crate) fn new(config: &Config, transports: Transports) -> Self {
         Self {
             transport: transports.to_string(),
             probe_interval: config.probe_period.as_secs_f64(),
@@ -51,13 +52,9 @@ impl ActiveTuning {
     }
 
     /// Returns each setting as text, such as `transport tcp`.
-    #[cfg(unix)]
     pub(crate) fn describe(&self) -> [String; 4] {
         [
-            format!(
-                "transport {}",
-                crate::util::member_names::printable(&self.transport)
-            ),
+            format!("transport {}", printable(&self.transport)),
             format!("probe interval {}s", self.probe_interval),
             format!("pause tolerance {}s", self.pause_tolerance),
             format!("datagram size {}", self.datagram_size),

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::env;
 use std::future::pending;
 use std::io::ErrorKind;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use foca_runtime_tokio::{Handle, NodeId, State, View};
@@ -13,6 +13,7 @@ use tokio::join;
 use tokio::time::{interval, sleep};
 
 use crate::util::member_names::{few, members, name_or_addr};
+use crate::util::mutex::lock;
 
 /// Minimum interval between `STATUS=` updates.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,22 +42,17 @@ impl Outbox {
         }
     }
 
-    fn unsent(&self) -> MutexGuard<'_, VecDeque<String>> {
-        self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Sends a message to systemd, or queues it if the socket is full. It replaces any queued
     /// message that sets the same variable.
     fn send(&self, message: &str) {
         let variable = message.split('=').next();
-        self.unsent()
-            .retain(|older| older.split('=').next() != variable);
-        self.unsent().push_back(message.to_owned());
+        lock(&self.unsent).retain(|older| older.split('=').next() != variable);
+        lock(&self.unsent).push_back(message.to_owned());
         self.flush();
     }
 
     fn flush(&self) {
-        let mut unsent = self.unsent();
+        let mut unsent = lock(&self.unsent);
         while let Some(message) = unsent.front() {
             match self.socket.send(message) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {

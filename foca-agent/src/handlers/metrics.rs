@@ -1,13 +1,15 @@
 //! Per-handler run counters for `/v1/info` and `/metrics`.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::sync::Mutex;
+use std::time::Duration;
 
 use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
 use serde::Serialize;
 
 use crate::handlers::process::Outcome;
 use crate::handlers::spec::Handler;
+use crate::util::mutex::lock;
+use crate::util::time::now;
 
 #[derive(Default)]
 pub(crate) struct Counters(Mutex<Inner>);
@@ -18,11 +20,11 @@ struct Totals {
     time: Duration,
 }
 
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Inner {
     /// The number and total duration of runs, indexed by [`Outcome`].
     runs: [Totals; Outcome::ALL.len()],
-    last: Option<SystemTime>,
+    last: Option<f64>,
     code: Option<i32>,
     delayed_batches: u64,
 }
@@ -46,19 +48,15 @@ pub(crate) struct HandlerInfo {
 }
 
 impl Counters {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records a handler run or a dropped event, and returns how often `outcome` has now occurred.
     pub(crate) fn add(&self, outcome: Outcome, time: Duration, code: Option<i32>) -> u64 {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.0);
         let totals = &mut inner.runs[outcome as usize];
         totals.count += 1;
         totals.time += time;
         let count = totals.count;
         if code.is_some() {
-            inner.last = Some(SystemTime::now());
+            inner.last = Some(now());
             inner.code = code;
         }
         count
@@ -66,7 +64,7 @@ impl Counters {
 
     /// Records that member events had to wait for the minimum interval between batches.
     pub(crate) fn add_delayed_batch(&self) {
-        self.lock().delayed_batches += 1;
+        lock(&self.0).delayed_batches += 1;
     }
 
     pub(crate) fn info(
@@ -75,12 +73,9 @@ impl Counters {
         handler: &Handler,
         run: Option<String>,
     ) -> HandlerInfo {
-        let inner = self.lock();
+        let inner = lock(&self.0);
         let count = |outcome: Outcome| inner.runs[outcome as usize].count;
         let failed = count(Outcome::Failed) + count(Outcome::TimedOut);
-        let since = inner
-            .last
-            .and_then(|last| last.duration_since(UNIX_EPOCH).ok());
         HandlerInfo {
             number,
             on: handler.on.join(","),
@@ -88,7 +83,7 @@ impl Counters {
             runs: count(Outcome::Succeeded) + failed,
             failed,
             dropped: count(Outcome::Dropped),
-            last: since.map(|since| since.as_secs_f64()),
+            last: inner.last,
             code: inner.code,
         }
     }
@@ -96,27 +91,26 @@ impl Counters {
 
 /// Renders the counters of all handlers in the Prometheus text format.
 pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>) -> String {
-    let mut series = Vec::new();
-    let mut delayed = Vec::new();
-    for (number, (handler, counters)) in (1..).zip(all) {
-        let on = handler.on.join(",");
-        for (outcome, totals) in Outcome::ALL.into_iter().zip(counters.lock().runs) {
-            let labels = [
-                ("handler", format!("{number}")),
-                ("on", on.clone()),
-                ("result", outcome.label().to_owned()),
-            ];
-            series.push((labels, totals));
-        }
-        delayed.push((format!("{number}"), on, counters.lock().delayed_batches));
-    }
-
+    let series = (1..).zip(all).map(|(number, (handler, counters))| {
+        (
+            format!("{number}"),
+            handler.on.join(","),
+            *lock(&counters.0),
+        )
+    });
+    let series: Vec<_> = series.collect();
     let mut writer = PrometheusWriter::new();
     let mut write_counter = |name: &str, help: &str, value: fn(&Totals) -> f64| {
         writer.describe(name, MetricKind::Counter, help);
-        for (labels, totals) in &series {
-            let labels = labels.each_ref().map(|(key, value)| (*key, value.as_str()));
-            writer.sample(name, &labels, value(totals));
+        for (number, on, counters) in &series {
+            for (outcome, totals) in Outcome::ALL.into_iter().zip(&counters.runs) {
+                let labels = [
+                    ("handler", &**number),
+                    ("on", on),
+                    ("result", outcome.label()),
+                ];
+                writer.sample(name, &labels, value(totals));
+            }
         }
     };
     if !series.is_empty() {
@@ -133,7 +127,8 @@ pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>
         let name = "foca_handler_batches_delayed_total";
         let help = "Batches of member events that waited for the minimum interval between runs.";
         writer.describe(name, MetricKind::Counter, help);
-        for (number, on, count) in &delayed {
+        for (number, on, counters) in &series {
+            let count = counters.delayed_batches;
             writer.sample(name, &[("handler", number), ("on", on)], count);
         }
     }

@@ -5,15 +5,17 @@
 //! handler alive.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use nix::unistd::Pid;
+
+use crate::util::mutex::lock;
 
 /// Locks and returns the PIDs of the running handler commands. Tokio reaps these processes, so the
 /// orphan reaper must skip them.
 pub(crate) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
     static AWAITED: Mutex<BTreeSet<Pid>> = Mutex::new(BTreeSet::new());
-    AWAITED.lock().unwrap_or_else(PoisonError::into_inner)
+    lock(&AWAITED)
 }
 
 /// Reaps every child process that is not in [`awaited`]. Runs forever, unless the `SIGCHLD` handler

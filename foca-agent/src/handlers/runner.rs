@@ -3,7 +3,7 @@
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use foca_http::Body;
@@ -17,6 +17,7 @@ use crate::handlers::metrics::Counters;
 use crate::handlers::process::{Outcome, RunOutput, run};
 use crate::handlers::spec::Handler;
 use crate::util::member_names::name_or_addr;
+use crate::util::mutex::lock;
 
 /// Environment variables that handlers do not inherit: the cluster secret and the agent's own
 /// service settings.
@@ -84,7 +85,7 @@ impl Runner {
     /// Saves the local member's name and tags, from which the environment variables of later runs
     /// are set.
     pub(crate) fn set_me(&self, me: &MemberView) {
-        *self.me.lock().unwrap_or_else(PoisonError::into_inner) = Some(me.clone());
+        *lock(&self.me) = Some(me.clone());
     }
 
     /// Counts an event that was dropped because the handler's queue was full. Logs a warning the
@@ -144,11 +145,7 @@ impl Runner {
         if let Some(socket) = &self.socket {
             command.env("FOCA_AGENT", socket);
         }
-        let last = self
-            .me
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let last = lock(&self.me).clone();
         if let Some(me) = self.handle.view().me().or(last.as_ref()) {
             command.env("SERF_SELF_NAME", name_or_addr(me));
             command.env("SERF_SELF_ROLE", me.tag("role"));

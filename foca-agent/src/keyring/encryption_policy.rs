@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 
 use foca_runtime_tokio::crypto::{ClusterTag, Plaintext};
 use foca_runtime_tokio::{Handle, NodeConfig, NodeId, PostcardCodec, Secret};
-use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
 use crate::cli::args::{AgentOptions, Allowed};
@@ -94,13 +93,10 @@ impl EncryptionPolicy {
 
     /// Reads the secret, if there is one. May never complete, because the file can be a pipe.
     pub(crate) async fn read(&self) -> Result<Option<Secret>, Failure> {
-        let Some(source) = self.source.clone() else {
-            return Ok(None);
-        };
-        let cluster = self.cluster;
-        let read = spawn_blocking(move || source.read(cluster)).await;
-        read.map_err(|error| Failure::Running(error.to_string()))?
-            .map(Some)
+        match &self.source {
+            Some(source) => source.load(self.cluster).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     pub(crate) fn configure(

@@ -1,11 +1,13 @@
 //! The key IDs that an agent reports to its peers.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use foca_runtime_tokio::crypto::{KeyId, KeyUse};
 use foca_runtime_tokio::{Handle, State};
 use serde::{Deserialize, Serialize};
+
+use crate::util::mutex::lock;
 
 /// Name of the built-in query that an agent responds to with its [`Keys`]. Version 0.1.0 has no
 /// handler for it.
@@ -16,6 +18,11 @@ pub(crate) const PLAINTEXT: &str = "plaintext";
 
 /// Maximum number of failed members in a report, so that it fits in a response.
 const FAILED_MAX: usize = 8;
+
+/// Formats a key ID, where `None` means unencrypted.
+pub(crate) fn key_name(id: Option<KeyId>) -> String {
+    id.map_or_else(|| PLAINTEXT.to_owned(), |id| id.to_string())
+}
 
 /// The response to a [`KEYS`] query.
 #[derive(Deserialize, Serialize)]
@@ -53,17 +60,13 @@ impl KeyReporter {
         let after = ids(after);
         let added = after.iter().find(|id| !before.contains(id));
         let promoted = after.first().filter(|id| before.first() != Some(id));
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = lock(&self.newest);
         let kept = newest.filter(|id| after.contains(id));
         *newest = added.copied().or(kept).or_else(|| promoted.copied());
     }
 
     pub(crate) fn report(&self, handle: &Handle) -> Keys {
-        let name = |key: &KeyUse| {
-            key.id
-                .map_or_else(|| PLAINTEXT.to_owned(), |id| id.to_string())
-        };
-        let mut accepts: Vec<String> = handle.keys().iter().map(name).collect();
+        let mut accepts: Vec<String> = handle.keys().iter().map(|key| key_name(key.id)).collect();
         if accepts.is_empty() {
             accepts.push(PLAINTEXT.to_owned());
         }
@@ -72,7 +75,7 @@ impl KeyReporter {
         } else {
             &accepts[0]
         };
-        let newest = *self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let newest = *lock(&self.newest);
         let view = handle.view();
         let failed = view.gone().filter(|member| member.state == State::Down);
         let failed = failed

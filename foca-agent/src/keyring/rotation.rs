@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use foca_runtime_tokio::crypto::{ClusterTag, KeyId};
 use foca_runtime_tokio::{Handle, Secret};
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval_at};
 use tracing::{info, warn};
 
@@ -33,21 +32,6 @@ pub(crate) struct Rotation {
 }
 
 impl Rotation {
-    /// Returns a future that periodically logs how many received datagrams used each secondary key,
-    /// and how many were unencrypted.
-    pub(crate) fn watch(&self) -> impl Future<Output = ()> + Send + use<> {
-        watch(self.handle.clone(), self.allowed_plaintext)
-    }
-
-    /// Reads and returns the secret from `source`. The node keeps using its current keys.
-    pub(crate) async fn read(&self, source: Source) -> Result<Secret, Failure> {
-        let cluster = self.cluster;
-        // Key derivation is slow and must not block the thread that drives the node.
-        spawn_blocking(move || source.read(cluster))
-            .await
-            .map_err(|error| Failure::Running(error.to_string()))?
-    }
-
     /// Makes the node use `secret`, which was read from `source`. Returns a log message that lists
     /// the keys now in use. On failure, the node keeps its current keys.
     pub(crate) fn apply(&mut self, source: Source, secret: Secret) -> Result<String, Failure> {
@@ -83,7 +67,9 @@ impl Rotation {
     }
 }
 
-async fn watch(handle: Handle, allowed_plaintext: Option<Allowed>) {
+/// Periodically logs how many received datagrams used each secondary key, and how many were
+/// unencrypted.
+pub(crate) async fn watch(handle: Handle, allowed_plaintext: Option<Allowed>) {
     let mut ticks = interval_at(Instant::now() + REPORT_INTERVAL, REPORT_INTERVAL);
     let mut previous = BTreeMap::new();
     for report in 0_u32.. {

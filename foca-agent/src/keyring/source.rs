@@ -6,7 +6,8 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use foca_runtime_tokio::Secret;
-use foca_runtime_tokio::crypto::ClusterTag;
+use foca_runtime_tokio::crypto::{ClusterTag, SealingKey};
+use tokio::task::spawn_blocking;
 #[cfg(unix)]
 use tracing::warn;
 
@@ -90,6 +91,20 @@ impl Source {
             prepared.map_err(|problem| format!("cannot use {self}: {problem}"))
         });
         prepared.map_err(Failure::Secret)
+    }
+
+    /// Like [`read`](Self::read), but does not block the thread that drives the node. May never
+    /// complete, because the file can be a pipe.
+    pub(crate) async fn load(&self, cluster: ClusterTag) -> Result<Secret, Failure> {
+        let source = self.clone();
+        let read = spawn_blocking(move || source.read(cluster)).await;
+        read.map_err(|error| Failure::Running(error.to_string()))?
+    }
+
+    /// Reads the secret and returns its keys for `cluster`, in order. May block.
+    pub(crate) fn keys(&self, cluster: ClusterTag) -> Result<Vec<SealingKey>, Failure> {
+        let keys = self.read(cluster)?.keys(cluster);
+        keys.map_err(|error| Failure::Secret(error.to_string()))
     }
 }
 

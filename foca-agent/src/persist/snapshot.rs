@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::args::RETENTION_DEFAULT;
 use crate::tags::parse::{NAME, Tags};
+use crate::util::time::{UNIX_SECONDS_MAX, unix_seconds};
 
 /// Minimum interval between writes of the state file that are caused by membership changes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
@@ -16,10 +17,6 @@ pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum number of entries in each of the state file's two lists: peers to rejoin, and failed
 /// members.
 const MEMBERS_MAX: usize = 64;
-
-/// Latest failure time accepted from the state file, in seconds since the Unix epoch. It is the end
-/// of the year 9999, which every platform's `SystemTime` can represent.
-const SINCE_MAX: f64 = 253_402_300_799.0;
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
@@ -166,18 +163,17 @@ impl State {
 impl Down {
     /// Returns when the member failed, or the current time if the saved one is out of range.
     fn since(&self) -> SystemTime {
-        if self.since > SINCE_MAX {
+        if self.since > UNIX_SECONDS_MAX {
             return SystemTime::now();
         }
         UNIX_EPOCH + Duration::try_from_secs_f64(self.since).unwrap_or_default()
     }
 
     fn from_member(member: &MemberView) -> Self {
-        let since: Result<Duration, _> = member.since().duration_since(SystemTime::UNIX_EPOCH);
         Self {
             addr: member.id.socket_addr(),
             generation: member.id.generation(),
-            since: since.unwrap_or_default().as_secs_f64(),
+            since: unix_seconds(member.since()),
             tags: member.tags().clone(),
         }
     }
@@ -229,7 +225,8 @@ mod tests {
         let handle = alone();
         for since in ["1e19", "9.2e18", "1e308", "253402300799", "-1", "0"] {
             assert!(
-                state(since).down[0].since() <= UNIX_EPOCH + Duration::from_secs_f64(SINCE_MAX)
+                state(since).down[0].since()
+                    <= UNIX_EPOCH + Duration::from_secs_f64(UNIX_SECONDS_MAX)
             );
             state(since).restore(&handle);
         }

@@ -1,12 +1,13 @@
 //! The tags of a running agent: configured tags, overlaid with overrides set at runtime.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use foca_runtime_tokio::Handle;
 use foca_runtime_tokio::error::MetaError;
 
 use crate::persist::writer::Writer;
 use crate::tags::parse::Tags;
+use crate::util::mutex::lock;
 
 /// The local node's tags. Clones share them.
 #[derive(Clone)]
@@ -37,10 +38,7 @@ impl LocalTags {
     }
 
     pub(crate) fn layers(&self) -> Layers {
-        self.layers
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        lock(&self.layers).clone()
     }
 
     /// Replaces the configured tags. Returns the tags that peers now see, with the runtime
@@ -68,7 +66,7 @@ impl LocalTags {
     }
 
     fn change(&self, change: impl FnOnce(&mut Layers)) -> Result<Tags, MetaError> {
-        let mut layers = self.layers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut layers = lock(&self.layers);
         let mut next = layers.clone();
         change(&mut next);
         let tags = next.merged();

@@ -1,6 +1,7 @@
 //! Formatting, parsing and file utilities.
 
 pub(crate) mod member_names;
+pub(crate) mod mutex;
 pub(crate) mod stdout;
 #[cfg(test)]
 pub(crate) mod test_input;

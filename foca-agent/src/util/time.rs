@@ -8,6 +8,9 @@ const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1
 /// digits, adding up the parts of a duration can overflow and make humantime panic.
 const DIGITS_MAX: usize = 20;
 
+/// The end of the year 9999, which every platform's `SystemTime` and RFC 3339 can represent.
+pub(crate) const UNIX_SECONDS_MAX: f64 = 253_402_300_799.0;
+
 /// Parses a duration such as `500ms`, `10s`, `1m30s` or `1d`. A bare number is in seconds.
 pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
     let text = text.trim();
@@ -55,28 +58,19 @@ pub(crate) fn age(seconds: f64) -> String {
 
 /// Returns the current time in seconds since the Unix epoch.
 pub(crate) fn now() -> f64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.unwrap_or_default().as_secs_f64()
+    unix_seconds(SystemTime::now())
+}
+
+pub(crate) fn unix_seconds(time: SystemTime) -> f64 {
+    let since = time.duration_since(UNIX_EPOCH);
+    since.unwrap_or_default().as_secs_f64()
 }
 
 /// Formats a Unix timestamp as a UTC date and time, such as `2026-09-21 14:13:20Z`.
 pub(crate) fn date(unix_seconds: f64) -> String {
-    let seconds = unix_seconds.max(0.0) as u64;
-    // Years start in March here, so that the leap day comes last. 400 years have 146,097 days.
-    let days = seconds / 86_400 + 719_468;
-    let day = days % 146_097;
-    let year_of_era = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-    let day = day - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month = (5 * day + 2) / 153;
-    let day = day - (153 * month + 2) / 5 + 1;
-    let (month, next) = if month < 10 {
-        (month + 3, 0)
-    } else {
-        (month - 9, 1)
-    };
-    let year = days / 146_097 * 400 + year_of_era + next;
-    let time = time_of_day(seconds);
-    format!("{year}-{month:02}-{day:02} {time}")
+    let time = UNIX_EPOCH + Duration::from_secs(unix_seconds.min(UNIX_SECONDS_MAX) as u64);
+    let text = humantime::format_rfc3339_seconds(time).to_string();
+    text.replace('T', " ")
 }
 
 /// Formats the UTC time of day of a Unix timestamp, such as `14:13:20Z`.
@@ -112,6 +106,8 @@ mod tests {
             (1_790_000_000.5, "2026-09-21 14:13:20Z"),
             (4_107_542_399.0, "2100-02-28 23:59:59Z"),
             (4_107_542_400.0, "2100-03-01 00:00:00Z"),
+            (-1.0, "1970-01-01 00:00:00Z"),
+            (f64::MAX, "9999-12-31 23:59:59Z"),
         ] {
             assert_eq!(date(seconds), expected);
         }

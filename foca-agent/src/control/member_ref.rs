@@ -1,0 +1,28 @@
+//! A reference to a member in a response.
+
+use foca_runtime_tokio::MemberView;
+use foca_runtime_tokio::text::replace_controls;
+use serde::{Deserialize, Serialize};
+
+use crate::util::member_names::{called, truncated};
+
+/// The address and name of a member. The name is empty if it has none.
+#[derive(Debug, Deserialize, PartialEq, Serialize)]
+pub(crate) struct MemberRef {
+    pub(crate) addr: String,
+    pub(crate) name: String,
+}
+
+impl MemberRef {
+    pub(crate) fn new(member: &MemberView) -> Self {
+        Self {
+            addr: member.id.socket_addr().to_string(),
+            name: replace_controls(&truncated(member.name()), &[]).into_owned(),
+        }
+    }
+
+    /// Returns the member's name, or its address if it has no name.
+    pub(crate) fn label(&self) -> &str {
+        called(&self.name, &self.addr)
+    }
+}
