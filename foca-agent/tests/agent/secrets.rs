@@ -330,9 +330,15 @@ fn unreadable_credential_prevents_startup() {
 #[test]
 fn out_of_memory_in_key_derivation_is_an_error() {
     let mut command = std::process::Command::new("sh");
-    let line = "ulimit -v 24576; exec \"$0\" run 127.0.0.1:0";
+    // Enough to start, but not for 19 MiB more. The code of a debug build alone takes 19 MiB.
+    let kib = if cfg!(debug_assertions) {
+        32_768
+    } else {
+        24_576
+    };
+    let line = format!("ulimit -v {kib}; exec \"$0\" run 127.0.0.1:0");
     command
-        .args(["-c", line, env!("CARGO_BIN_EXE_foca-agent")])
+        .args(["-c", &line, env!("CARGO_BIN_EXE_foca-agent")])
         .env("FOCA_SECRET", "correct horse battery staple");
     let output = run_to_completion(TIMEOUT, command);
     let error = String::from_utf8(output.stderr).expect("UTF-8");
