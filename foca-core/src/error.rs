@@ -1,30 +1,38 @@
 //! Error types of node operations.
 
-use core::fmt;
-
+/// Declares error enums, with a message for each variant.
 macro_rules! errors {
-    ($($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident => $text:literal,)+ })+) => {$(
+    ($(
+        $(#[$doc:meta])*
+        $name:ident {$(
+            $(#[doc = $variant_doc:literal])+
+            $(#[cfg($cfg:meta)])?
+            $variant:ident => $text:literal,
+        )+}
+    )+) => {$(
         $(#[$doc])*
         #[derive(Clone, Copy, Eq, PartialEq)]
         #[non_exhaustive]
-        pub enum $name { $($(#[$variant_doc])* $variant,)+ }
+        pub enum $name { $($(#[doc = $variant_doc])+ $(#[cfg($cfg)])? $variant,)+ }
 
         /// Same as `Display`, so that returning the error from `main` prints a readable message.
-        impl fmt::Debug for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                fmt::Display::fmt(self, f)
+        impl core::fmt::Debug for $name {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                core::fmt::Display::fmt(self, f)
             }
         }
 
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(match self { $(Self::$variant => $text,)+ })
+        impl core::fmt::Display for $name {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                f.write_str(match self { $($(#[cfg($cfg)])? Self::$variant => $text,)+ })
             }
         }
 
         impl core::error::Error for $name {}
     )+};
 }
+
+pub(crate) use errors;
 
 errors! {
     /// Error returned by [`Foca::announce`](crate::Foca::announce).

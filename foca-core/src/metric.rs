@@ -4,8 +4,6 @@ use alloc::vec::Vec;
 use core::iter::once;
 use core::time::Duration;
 
-use crate::{Reject, Rejects};
-
 /// A named counter or gauge, ready for export to a metrics library.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
@@ -54,15 +52,6 @@ impl Listed for u8 {
 impl Listed for Duration {
     fn readings(&self) -> impl Iterator<Item = (Option<&'static str>, Reading)> {
         once((None, Reading::Gauge(self.as_secs_f64())))
-    }
-}
-
-impl Listed for Rejects {
-    fn readings(&self) -> impl Iterator<Item = (Option<&'static str>, Reading)> {
-        let of = |reject| Reading::Count(self.of(reject));
-        Reject::all()
-            .iter()
-            .map(move |reject| (Some(reject.label()), of(*reject)))
     }
 }
 
@@ -122,5 +111,79 @@ macro_rules! counters {
     (@list $metrics:ident $field:ident $value:tt $help:tt $note:literal) => {};
     (@list $metrics:ident $field:ident ($value:expr) ($($help:literal),+)) => {
         $metrics.add(stringify!($field), concat!($($help),+), $value);
+    };
+}
+
+/// Declares an enum of reasons, with a metric label and a short description for each, and a struct
+/// that counts occurrences by reason.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! reasons {
+    (
+        $(#[$counts_doc:meta])+
+        pub struct $counts:ident;
+
+        $(#[$doc:meta])+
+        pub enum $name:ident {$(
+            $(#[$reason_doc:meta])+
+            $reason:ident: $label:literal, $words:literal;
+        )+}
+    ) => {
+        $(#[$doc])+
+        #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+        #[non_exhaustive]
+        pub enum $name { $($(#[$reason_doc])+ $reason,)+ }
+
+        impl $name {
+            /// All reasons, in counter order.
+            const EVERY: [Self; [$($label),+].len()] = [$(Self::$reason),+];
+
+            /// Returns a short description of the reason.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self {$(Self::$reason => $words,)+}
+            }
+
+            /// Returns the reason as a metric label, such as `too_long`.
+            #[must_use]
+            pub const fn label(self) -> &'static str {
+                match self {$(Self::$reason => $label,)+}
+            }
+        }
+
+        impl core::fmt::Display for $name {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                f.write_str(self.as_str())
+            }
+        }
+
+        $(#[$counts_doc])+
+        #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+        pub struct $counts([u64; $name::EVERY.len()]);
+
+        impl $counts {
+            /// Returns the count for one reason.
+            #[must_use]
+            pub const fn of(&self, reason: $name) -> u64 {
+                self.0[reason as usize]
+            }
+
+            /// Returns the sum of all counts.
+            #[must_use]
+            pub fn total(&self) -> u64 {
+                self.0.iter().sum()
+            }
+
+            pub(crate) const fn count(&mut self, reason: $name) {
+                self.0[reason as usize] += 1;
+            }
+        }
+
+        impl $crate::Listed for $counts {
+            fn readings(&self) -> impl Iterator<Item = (Option<&'static str>, $crate::Reading)> {
+                let labels = $name::EVERY.map(|reason| Some(reason.label()));
+                labels.into_iter().zip(self.0.map($crate::Reading::Count))
+            }
+        }
     };
 }

@@ -1,74 +1,50 @@
 //! Protocol counters and datagram rejection reasons.
 
-use core::fmt;
 use core::time::Duration;
 
-/// Declares [`Reject`], with a metric label and a short description for each variant.
-macro_rules! reasons {
-    ($($(#[$doc:meta])+ $reason:ident: $label:literal, $words:literal;)+) => {
-        /// The reason that a datagram was rejected. A rejection only increments a counter.
-        #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-        #[non_exhaustive]
-        pub enum Reject {$(
-            $(#[$doc])+
-            $reason,
-        )+}
+crate::reasons! {
+    /// Counts of rejected datagrams, by reason.
+    pub struct Rejects;
 
-        impl Reject {
-            /// All rejection reasons, in counter order.
-            const EVERY: [Self; [$($label),+].len()] = [$(Self::$reason),+];
-
-            /// Returns a short description of the reason.
-            #[must_use]
-            pub const fn as_str(self) -> &'static str {
-                match self {$(Self::$reason => $words,)+}
-            }
-
-            /// Returns the reason as a metric label, such as `bad_checksum`.
-            #[must_use]
-            pub const fn label(self) -> &'static str {
-                match self {$(Self::$reason => $label,)+}
-            }
-        }
-    };
-}
-
-reasons! {
-    /// The checksum does not match, so the datagram was corrupted in transit.
-    BadChecksum: "bad_checksum", "damaged (checksum does not match)";
-    /// The datagram carries another cluster's tag.
-    ForeignCluster: "foreign_cluster", "of another cluster";
-    /// The datagram claims to come from this node's own address.
-    FromMyself: "from_myself", "from our own address";
-    /// The datagram names this node as the third party of an indirect probe.
-    NamesMyself: "names_myself", "naming us as a third party";
-    /// The datagram is addressed to another member, or to another generation of this node.
-    NotForMe: "not_for_me", "addressed to another member";
-    /// This node has left, or is [`Defunct`](crate::Status::Defunct), and accepts nothing.
-    Stopped: "stopped", "received after the node stopped";
-    /// The datagram is longer than `datagram_bytes_max`.
-    TooLong: "too_long", "too long";
-    /// The datagram is shorter than any valid datagram.
-    TooShort: "too_short", "too short";
-    /// The datagram is malformed or has trailing bytes.
-    Undecodable: "undecodable", "undecodable";
-    /// The datagram uses an unsupported version of `Wire::Native`.
-    UnknownVersion: "unknown_version", "of an unknown protocol version";
-    /// The datagram's wire format is not accepted; see
-    /// [`Settings::accept`](crate::Settings::accept).
-    WrongWire: "wrong_wire", "in a wire format that is not accepted";
-    /// The datagram names a known key but fails authentication.
-    Forged: "forged", "forged, or damaged after they were sealed";
-    /// The datagram was already accepted: it is a network duplicate or a replay.
-    Replayed: "replayed", "duplicated or replayed";
-    /// The datagram is encrypted, but this node has no secret.
-    Sealed: "sealed", "sealed, and we have no secret: all members need the same one";
-    /// The datagram is encrypted with an unknown key, derived from another secret or cluster name.
-    UnknownKey: "unknown_key", "sealed with a key that we do not have: all members need the same secret and cluster name";
-    /// The datagram is unencrypted, but this node requires encryption.
-    Unsealed: "unsealed", "not sealed: the sender needs our secret";
-    /// The datagram names another sender than the peer that the transport authenticated.
-    WrongSender: "wrong_sender", "naming another sender than the authenticated peer";
+    /// The reason that a datagram was rejected. A rejection only increments a counter.
+    pub enum Reject {
+        /// The checksum does not match, so the datagram was corrupted in transit.
+        BadChecksum: "bad_checksum", "damaged (checksum does not match)";
+        /// The datagram carries another cluster's tag.
+        ForeignCluster: "foreign_cluster", "of another cluster";
+        /// The datagram claims to come from this node's own address.
+        FromMyself: "from_myself", "from our own address";
+        /// The datagram names this node as the third party of an indirect probe.
+        NamesMyself: "names_myself", "naming us as a third party";
+        /// The datagram is addressed to another member, or to another generation of this node.
+        NotForMe: "not_for_me", "addressed to another member";
+        /// This node has left, or is [`Defunct`](crate::Status::Defunct), and accepts nothing.
+        Stopped: "stopped", "received after the node stopped";
+        /// The datagram is longer than `datagram_bytes_max`.
+        TooLong: "too_long", "too long";
+        /// The datagram is shorter than any valid datagram.
+        TooShort: "too_short", "too short";
+        /// The datagram is malformed or has trailing bytes.
+        Undecodable: "undecodable", "undecodable";
+        /// The datagram uses an unsupported version of `Wire::Native`.
+        UnknownVersion: "unknown_version", "of an unknown protocol version";
+        /// The datagram's wire format is not accepted; see
+        /// [`Settings::accept`](crate::Settings::accept).
+        WrongWire: "wrong_wire", "in a wire format that is not accepted";
+        /// The datagram names a known key but fails authentication.
+        Forged: "forged", "forged, or damaged after they were sealed";
+        /// The datagram was already accepted: it is a network duplicate or a replay.
+        Replayed: "replayed", "duplicated or replayed";
+        /// The datagram is encrypted, but this node has no secret.
+        Sealed: "sealed", "sealed, and we have no secret: all members need the same one";
+        /// The datagram is encrypted with an unknown key, derived from another secret or cluster
+        /// name.
+        UnknownKey: "unknown_key", "sealed with a key that we do not have: all members need the same secret and cluster name";
+        /// The datagram is unencrypted, but this node requires encryption.
+        Unsealed: "unsealed", "not sealed: the sender needs our secret";
+        /// The datagram names another sender than the peer that the transport authenticated.
+        WrongSender: "wrong_sender", "naming another sender than the authenticated peer";
+    }
 }
 
 impl Reject {
@@ -86,35 +62,7 @@ impl Reject {
     }
 }
 
-impl fmt::Display for Reject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
 impl core::error::Error for Reject {}
-
-/// Counts of rejected datagrams, by reason.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Rejects([u64; Reject::EVERY.len()]);
-
-impl Rejects {
-    /// Returns the number of datagrams rejected for this reason.
-    #[must_use]
-    pub const fn of(&self, reject: Reject) -> u64 {
-        self.0[reject as usize]
-    }
-
-    /// Returns the total number of rejected datagrams.
-    #[must_use]
-    pub fn total(&self) -> u64 {
-        self.0.iter().sum()
-    }
-
-    pub(crate) const fn count(&mut self, reject: Reject) {
-        self.0[reject as usize] += 1;
-    }
-}
 
 crate::counters! {
     /// Protocol counters, which are never reset, and the gauges `local_health` and `smoothed_rtt`.

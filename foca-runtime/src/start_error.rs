@@ -65,22 +65,10 @@ impl fmt::Display for StartError {
     }
 }
 
-impl From<ConfigError> for StartError {
-    fn from(error: ConfigError) -> Self {
-        Self::Config(error)
-    }
-}
-
-impl From<MetaError> for StartError {
-    fn from(error: MetaError) -> Self {
-        Self::Meta(error)
-    }
-}
-
-impl From<SecretError> for StartError {
-    fn from(error: SecretError) -> Self {
-        Self::Secret(error)
-    }
-}
-
-impl_error!(StartError, InvalidInput);
+impl_error!(
+    StartError,
+    InvalidInput,
+    from Config(ConfigError),
+    from Meta(MetaError),
+    from Secret(SecretError)
+);

@@ -1,7 +1,6 @@
 //! History of sent datagrams, for matching ICMP port unreachable errors.
 
 use alloc::collections::VecDeque;
-use core::hash::Hasher as _;
 
 use siphasher::sip::SipHasher24;
 
@@ -53,9 +52,7 @@ impl<I> SentDatagrams<I> {
 }
 
 fn hash(datagram: &[u8]) -> u64 {
-    let mut hasher = SipHasher24::new();
-    hasher.write(&datagram[..datagram.len().min(QUOTED_BYTES)]);
-    hasher.finish()
+    SipHasher24::new().hash(&datagram[..datagram.len().min(QUOTED_BYTES)])
 }
 
 #[cfg(test)]

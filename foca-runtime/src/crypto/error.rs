@@ -97,16 +97,4 @@ impl fmt::Display for SecretError {
     }
 }
 
-impl From<KeysError> for SecretError {
-    fn from(error: KeysError) -> Self {
-        Self::Keys(error)
-    }
-}
-
-impl From<ConfigError> for SecretError {
-    fn from(error: ConfigError) -> Self {
-        Self::Config(error)
-    }
-}
-
-impl_error!(SecretError, InvalidInput);
+impl_error!(SecretError, InvalidInput, from Keys(KeysError), from Config(ConfigError));

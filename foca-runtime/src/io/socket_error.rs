@@ -1,61 +1,40 @@
 //! Classification of socket errors as transient or fatal, and local or remote.
 
-use std::fmt;
 use std::io::{self, ErrorKind};
 
-use foca_core::{Listed, Reading};
+foca_core::reasons! {
+    /// Socket error counters, by category.
+    pub struct SocketErrors;
 
-/// Generates [`SocketError`] and its names from one table.
-macro_rules! socket_errors {
-    ($($(#[$doc:meta])* $kind:ident $label:literal $text:literal,)*) => {
-        /// A category of socket error, as counted in the driver's statistics.
-        #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-        #[non_exhaustive]
-        pub enum SocketError { $($(#[$doc])* $kind,)* }
-
-        impl SocketError {
-            /// All kinds, in the order of the counters.
-            pub const ALL: [Self; 10] = [$(Self::$kind,)*];
-
-            /// Returns the metric label, such as `timed_out`.
-            #[must_use]
-            pub const fn label(self) -> &'static str {
-                match self { $(Self::$kind => $label,)* }
-            }
-
-            /// Returns a short description, such as `timed out`.
-            #[must_use]
-            pub const fn as_str(self) -> &'static str {
-                match self { $(Self::$kind => $text,)* }
-            }
-        }
-    };
-}
-
-socket_errors! {
-    /// Forbidden by a firewall or by the system's policy.
-    Denied "denied" "denied",
-    /// Interrupted by a signal.
-    Interrupted "interrupted" "interrupted",
-    /// The system has no buffer space or file descriptor left.
-    NoBuffers "no_buffers" "no buffer space",
-    /// Any other error.
-    Other "other" "other",
-    /// ICMP port unreachable: no process listens at the destination.
-    Refused "refused" "refused",
-    /// Connection reset, which is how Windows reports ICMP port unreachable.
-    Reset "reset" "reset",
-    /// The operation timed out.
-    TimedOut "timed_out" "timed out",
-    /// The datagram is longer than the path or the buffer allows.
-    TooLong "too_long" "too long",
-    /// There is no route to the host or network, or the network is down.
-    Unreachable "unreachable" "unreachable",
-    /// The socket is not ready.
-    WouldBlock "would_block" "would block",
+    /// A category of socket error, as counted in the driver's statistics.
+    pub enum SocketError {
+        /// Forbidden by a firewall or by the system's policy.
+        Denied: "denied", "denied";
+        /// Interrupted by a signal.
+        Interrupted: "interrupted", "interrupted";
+        /// The system has no buffer space or file descriptor left.
+        NoBuffers: "no_buffers", "no buffer space";
+        /// Any other error.
+        Other: "other", "other";
+        /// ICMP port unreachable: no process listens at the destination.
+        Refused: "refused", "refused";
+        /// Connection reset, which is how Windows reports ICMP port unreachable.
+        Reset: "reset", "reset";
+        /// The operation timed out.
+        TimedOut: "timed_out", "timed out";
+        /// The datagram is longer than the path or the buffer allows.
+        TooLong: "too_long", "too long";
+        /// There is no route to the host or network, or the network is down.
+        Unreachable: "unreachable", "unreachable";
+        /// The socket is not ready.
+        WouldBlock: "would_block", "would block";
+    }
 }
 
 impl SocketError {
+    /// All kinds, in the order of the counters.
+    pub const ALL: [Self; 10] = Self::EVERY;
+
     /// Classifies an I/O error.
     #[must_use]
     pub fn of(error: &io::Error) -> Self {
@@ -92,12 +71,6 @@ impl SocketError {
             self,
             Self::Interrupted | Self::NoBuffers | Self::TooLong | Self::WouldBlock
         )
-    }
-}
-
-impl fmt::Display for SocketError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 
@@ -174,37 +147,6 @@ const fn classify_code(code: i32) -> Option<SocketError> {
 #[cfg(not(any(unix, windows)))]
 const fn classify_code(_: i32) -> Option<SocketError> {
     None
-}
-
-/// Socket error counters, by category.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct SocketErrors([u64; SocketError::ALL.len()]);
-
-impl SocketErrors {
-    /// Returns the number of errors of this kind.
-    #[must_use]
-    pub const fn of(&self, kind: SocketError) -> u64 {
-        self.0[kind as usize]
-    }
-
-    /// Returns the total number of errors.
-    #[must_use]
-    pub fn total(&self) -> u64 {
-        self.0.iter().sum()
-    }
-
-    pub(crate) const fn count(&mut self, kind: SocketError) {
-        self.0[kind as usize] += 1;
-    }
-}
-
-impl Listed for SocketErrors {
-    fn readings(&self) -> impl Iterator<Item = (Option<&'static str>, Reading)> {
-        let of = |kind| Reading::Count(self.of(kind));
-        SocketError::ALL
-            .into_iter()
-            .map(move |kind| (Some(kind.label()), of(kind)))
-    }
 }
 
 #[cfg(test)]
