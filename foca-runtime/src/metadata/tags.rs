@@ -95,31 +95,18 @@ pub(crate) fn split_election(value: &[u8]) -> Option<(Vec<u8>, &str)> {
 }
 
 /// Splits a value into typed metadata and encoded tags. Returns `None` if it has no trailer.
-fn split(value: &[u8]) -> Option<(&[u8], &[u8])> {
+pub(crate) fn split(value: &[u8]) -> Option<(&[u8], &[u8])> {
     let (rest, end) = value.split_last_chunk::<TRAILER_BYTES>()?;
     let len = end.strip_suffix(&MARK)?.try_into().ok()?;
     rest.split_at_checked(rest.len().checked_sub(u16::from_be_bytes(len).into())?)
 }
 
-/// The part of a value from which typed metadata is decoded.
-pub(crate) enum TypedPart<'a> {
-    Encoded(&'a [u8]),
-    /// The member publishes only tags, as agents do.
-    Tags(&'a [u8]),
-}
-
-pub(crate) fn typed(value: &[u8]) -> TypedPart<'_> {
-    match split(value) {
-        None => TypedPart::Encoded(value),
-        Some(([], tags)) => TypedPart::Tags(tags),
-        Some((typed, _)) => TypedPart::Encoded(typed),
-    }
-}
-
 /// Returns the encoded typed metadata of a value, or its encoded tags if it has no typed metadata.
 pub(crate) fn typed_bytes(value: &[u8]) -> &[u8] {
-    match typed(value) {
-        TypedPart::Encoded(bytes) | TypedPart::Tags(bytes) => bytes,
+    match split(value) {
+        None => value,
+        Some(([], tags)) => tags,
+        Some((typed, _)) => typed,
     }
 }
 

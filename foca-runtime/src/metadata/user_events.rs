@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use foca_meta::{EVENTS_MAX, UserEvent};
 use futures_core::Stream;
@@ -120,10 +120,7 @@ impl<I: Clone, E: DeserializeOwned> UserEvents<I, E> {
                 None if !log.ended => Poll::Pending,
                 event => Poll::Ready(event),
             });
-            let Poll::Ready(event) = event else {
-                return Poll::Pending;
-            };
-            let Some((number, event)) = event else {
+            let Some((number, event)) = ready!(event) else {
                 return Poll::Ready(None);
             };
             self.missed += number - next;

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use crate::metadata::codec::{Encoded, ValueDecoder};
 use crate::metadata::tag_scan::{TagRange, TagScan};
-use crate::metadata::tags::{self, LocalMetadata, Tags, TypedPart};
+use crate::metadata::tags::{self, LocalMetadata, Tags};
 
 /// The metadata settings of a `NodeConfig`.
 #[derive(Default)]
@@ -75,10 +75,11 @@ impl Metadata {
             return None;
         }
         let decode = || {
-            let value = match tags::typed(bytes) {
-                TypedPart::Tags(_) if size_of::<T>() > 0 => tags::from_tags(self.iter_tags()),
-                TypedPart::Tags(_) => types.decode::<T>(&[]),
-                TypedPart::Encoded(bytes) => types.decode::<T>(bytes),
+            let value = match tags::split(bytes) {
+                // The member publishes only tags, as agents do.
+                Some(([], _)) if size_of::<T>() > 0 => tags::from_tags(self.iter_tags()),
+                Some((typed, _)) => types.decode::<T>(typed),
+                None => types.decode::<T>(bytes),
             };
             if value.is_none() {
                 // Not a warning: agents and applications with other types may share a cluster.

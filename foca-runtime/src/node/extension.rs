@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use foca_core::{Broadcasts, Codec, Config, ConfigError, Foca, Instant};
-use foca_meta::{FALLBACK_DATAGRAM_BYTES, Meta, MetaError, MetaSettings};
+use foca_meta::{Meta, MetaError, MetaSettings};
 
+use crate::Addressable;
 use crate::metadata::codec::ValueDecoder;
 use crate::metadata::tags::LocalMetadata;
-use crate::{Address as _, Addressable};
 
 pub(super) struct Extension<I: Addressable> {
     /// `None` until metadata, user events or queries are used.
@@ -44,15 +44,8 @@ impl<I: Addressable> Extension<I> {
             let config = with_extensions(foca.config()).ok()?;
             foca.set_config(now, config).ok()?;
         }
-        let new = || {
-            Box::new(Meta::new(
-                self.settings.clone(),
-                self.random_seed,
-                now,
-                foca,
-            ))
-        };
-        Some(self.meta.get_or_insert_with(new))
+        let new = || Meta::new(self.settings.clone(), self.random_seed, now, foca);
+        Some(self.meta.get_or_insert_with(|| Box::new(new())))
     }
 
     /// Applies `change` to the local metadata and publishes the result.
@@ -82,23 +75,6 @@ impl<I: Addressable> Extension<I> {
     /// Returns the published name of this node, if it has one.
     pub(super) fn name(&self) -> Option<&str> {
         self.own.name()
-    }
-
-    /// Warns if the path to a peer was found to drop datagrams of `bytes_max`.
-    pub(super) fn log_mtu_black_hole(&mut self, bytes_max: usize) {
-        let Some(peer) = self
-            .meta
-            .as_mut()
-            .and_then(|meta| meta.poll_mtu_black_hole())
-        else {
-            return;
-        };
-        let peer = peer.to_endpoint();
-        tracing::warn!(
-            "the path to {peer} drops datagrams of {bytes_max} bytes, so metadata is sent in datagrams of \
-             {FALLBACK_DATAGRAM_BYTES}; large events, queries and member lists may still be lost: raise the MTU of that \
-             path, or lower `datagram_bytes_max` (the agent's --datagram-size) on all members"
-        );
     }
 }
 

@@ -4,14 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Status};
-use foca_meta::{EventError, Meta, MetaError, MetaStats, QueryError, UserEvent, UserQuery};
+use foca_meta::{
+    EventError, FALLBACK_DATAGRAM_BYTES, Meta, MetaError, MetaStats, QueryError, UserEvent,
+    UserQuery,
+};
 use serde::Serialize;
 
-use crate::Addressable;
 use crate::metadata::codec::{Encoded, ValueDecoder};
 use crate::metadata::tags::LocalMetadata;
 use crate::node::Node;
 use crate::node::leave::Stage;
+use crate::{Address as _, Addressable};
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Replaces the typed metadata of this node. See [`Handle::set_meta`](crate::Handle::set_meta).
@@ -145,9 +148,19 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
+    /// Warns if the path to a peer was found to drop datagrams of the configured size.
     pub(crate) fn log_mtu_black_hole(&mut self) {
-        self.extension
-            .log_mtu_black_hole(self.foca.config().datagram_bytes_max);
+        if let Some(meta) = &mut self.extension.meta
+            && let Some(peer) = meta.poll_mtu_black_hole()
+        {
+            let peer = peer.to_endpoint();
+            let bytes_max = self.config().datagram_bytes_max;
+            tracing::warn!(
+                "the path to {peer} drops datagrams of {bytes_max} bytes, so metadata is sent in datagrams of \
+                 {FALLBACK_DATAGRAM_BYTES}; large events, queries and member lists may still be lost: raise the MTU of that \
+                 path, or lower `datagram_bytes_max` (the agent's --datagram-size) on all members"
+            );
+        }
     }
 
     /// Reports time that the machine spent suspended, for clocks that do not count it.

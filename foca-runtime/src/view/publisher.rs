@@ -307,7 +307,7 @@ impl<I: Addressable> Publisher<I> {
             self.update(node, &addr);
         }
         self.departed.handle_timeout(now);
-        self.view.set_gone(self.departed.members());
+        self.view.gone = self.departed.members();
         let is_published = |latest: &mut Latest<I>| {
             latest.view.is_same(&self.view)
                 && (latest.is_ready, latest.is_last) == (is_ready, is_last)

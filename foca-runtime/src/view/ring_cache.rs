@@ -450,7 +450,7 @@ mod tests {
                     0 => view.remove(&addr(port)),
                     1 => view.insert(member.pending(None)),
                     2 => drop(treap::insert(&mut view.gone, treap::entry(departed))),
-                    3 => view.set_gone(None),
+                    3 => view.gone = None,
                     _ => view.insert(member),
                 }
                 versions.push(view.clone());

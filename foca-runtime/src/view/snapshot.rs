@@ -63,6 +63,7 @@ impl<I: fmt::Display> fmt::Display for Change<I> {
 /// An immutable snapshot of the active members, including this node, ordered by address.
 ///
 /// Cloning is cheap, and reading never blocks the node.
+#[derive(Clone)]
 pub struct View<I: Identity = NodeId> {
     pub(crate) tree: Tree<I>,
     pub(crate) gone: Tree<I>,
@@ -241,10 +242,6 @@ impl<I: Identity> View<I> {
         is_same
     }
 
-    pub(crate) fn set_gone(&mut self, gone: Tree<I>) {
-        self.gone = gone;
-    }
-
     pub(crate) fn insert(&mut self, member: MemberView<I>) {
         let is_new = treap::insert(&mut self.tree, treap::entry(member));
         self.len += usize::from(is_new);
@@ -268,18 +265,6 @@ impl<I: Identity> FromIterator<I> for View<I> {
             view.insert(MemberView::new(id, State::Alive, false));
         }
         view
-    }
-}
-
-impl<I: Identity> Clone for View<I> {
-    fn clone(&self) -> Self {
-        Self {
-            tree: self.tree.clone(),
-            gone: self.gone.clone(),
-            len: self.len,
-            own_addr: self.own_addr.clone(),
-            rings: Arc::clone(&self.rings),
-        }
     }
 }
 

@@ -20,20 +20,11 @@ pub(crate) type Tree<I> = Option<Arc<Node<I>>>;
 
 type Key<'a, I> = (&'a <I as Identity>::Addr, u64);
 
+#[derive(Clone)]
 pub(crate) struct Node<I> {
     member: Arc<MemberView<I>>,
     left: Tree<I>,
     right: Tree<I>,
-}
-
-impl<I> Clone for Node<I> {
-    fn clone(&self) -> Self {
-        Self {
-            member: Arc::clone(&self.member),
-            left: self.left.clone(),
-            right: self.right.clone(),
-        }
-    }
 }
 
 /// Returns the tree key of a member. An address has one active member but can have several departed
