@@ -36,8 +36,6 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
     /// notice is unsent.
     stop_by: Option<Instant>,
-    /// The latest known time.
-    now: Instant,
     /// Number of live streams of incoming queries. Queries are declined while there is none.
     pub(crate) query_streams: usize,
     pub(crate) output: Output<I>,
@@ -91,26 +89,15 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             retention,
             phase: Phase::Running,
             stop_by: None,
-            now,
             query_streams: 0,
             output: Output::default(),
         }
     }
 
-    pub(crate) const fn now(&self) -> Instant {
-        self.now
-    }
-
-    /// Advances the known time, which never goes backwards, and returns it.
-    pub(crate) fn advance(&mut self, now: Instant) -> Instant {
-        self.now = self.now.max(now);
-        self.now
-    }
-
     /// Runs the node's timers, or stops at the deadline of a shutdown. Returns whether any deadline
     /// had expired; those of the view and the election are handled by [`update`](Self::update).
     pub(crate) fn handle_timeout(&mut self) -> bool {
-        let now = self.now;
+        let now = self.node.now();
         if self.node.poll_timeout().is_some_and(|due| due <= now) {
             self.node.handle_timeout(now);
             return true;
@@ -138,12 +125,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Drains the node into the view, and the view into the election, and applies the election's
     /// actions to the node.
     pub(crate) fn update(&mut self) {
+        let now = self.node.now();
         let node = &mut self.node;
         let mut observers = Observers::of(&mut self.observers);
         let first = self.output.member_events.len();
         while let Some(event) = node.poll_event() {
             if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
-                self.stability.on_change(self.now);
+                self.stability.on_change(now);
             }
             self.output.member_events.push(event);
         }
@@ -156,7 +144,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         }
         while let Some(addr) = node.poll_meta_change() {
             if addr == *node.identity().addr() {
-                self.stability.on_change(self.now);
+                self.stability.on_change(now);
             }
             if let Some(observers) = &mut observers {
                 observers.publisher.refresh_meta(node, &addr);
@@ -174,7 +162,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let mut election = observers.and_then(|observers| observers.feed_election(node));
         while let Some((query_id, response)) = node.poll_response() {
             if let Some(election) = &mut election {
-                election.on_response(self.now, query_id, response.as_ref().err());
+                election.on_response(now, query_id, response.as_ref().err());
             }
             self.output.responses.push((query_id, response));
         }
@@ -182,7 +170,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     }
 
     fn run_election(&mut self) {
-        let now = self.now;
+        let now = self.node.now();
         let is_member = self.is_member();
         let node = &mut self.node;
         self.stability.update(now, is_member && node.is_ready());
@@ -234,9 +222,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             .as_mut()
             .is_some_and(|election| election.take_changed());
         let is_last = self.phase == Phase::Ended;
-        let waiting = observers
-            .publisher
-            .publish(self.now, &self.node, is_last, must_wake);
+        let waiting = observers.publisher.publish(&self.node, is_last, must_wake);
         observers.feed_election(&self.node);
         waiting
     }
@@ -279,10 +265,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         if !self.is_member() {
             return None;
         }
+        let now = self.node.now();
         let observers = Observers::of(&mut self.observers)?;
         if observers.election.is_none() {
             // Starts the periodic readiness check.
-            self.node.readiness(self.now);
+            self.node.readiness(now);
             let participants = observers.publisher.report_changes(&self.node);
             let election = ElectionState::new(self.node.identity(), &self.stability, participants);
             observers.election = Some(Box::new(election));
@@ -290,7 +277,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         self.update();
         let election = Observers::of(&mut self.observers)?.election.as_mut()?;
         let context = Context {
-            now: self.now,
+            now,
             members: &self.node,
             stability: &self.stability,
         };
@@ -303,11 +290,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     pub(crate) fn standings(&mut self) -> Option<Standings<I>> {
         // After a stall, the application may run before the driver has detected it.
         let tolerance = (2 * self.node.config().probe_period).max(STALL_MIN);
-        if self
-            .node
-            .poll_timeout()
-            .is_some_and(|due| self.now >= due + tolerance)
-        {
+        let due = self.node.poll_timeout();
+        if due.is_some_and(|due| self.node.now() >= due + tolerance) {
             self.on_stall();
         }
         self.elect(|_, _| ())?;
@@ -340,17 +324,17 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         }
         let deadline = match self.phase {
             Phase::Running => flush_by,
-            Phase::Stopping | Phase::Ended => self.now,
+            Phase::Stopping | Phase::Ended => self.node.now(),
         };
         // The flush must not wait for members that have already departed.
         self.update();
-        self.node.start_flush(self.now, deadline);
+        self.node.start_flush(deadline);
         self.leave_if_flushed();
     }
 
     /// Starts sending the leave notice if the flush is over. Returns whether it did.
     pub(crate) fn leave_if_flushed(&mut self) -> bool {
-        let has_left = self.node.leave_if_flushed(self.now);
+        let has_left = self.node.leave_if_flushed();
         if let Some(publisher) = self.publisher_mut().filter(|_| has_left) {
             publisher.invalidate();
         }
@@ -373,8 +357,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Starts a graceful leave, after which the driver stops. It stops after `timeout` at the
     /// latest.
     pub(crate) fn shut_down(&mut self, timeout: Duration) {
-        let by = self.now + timeout;
-        self.leave(flush_deadline(self.now, timeout));
+        let now = self.node.now();
+        let by = now + timeout;
+        self.leave(flush_deadline(now, timeout));
         // If an earlier leave is complete, report it again so that the driver stops.
         self.node
             .leaving_mut()
@@ -384,17 +369,18 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
 
     /// Rejoins the cluster as `next`. This cancels a leave, but a shutdown leaves again.
     pub(crate) fn rejoin(&mut self, next: I) -> Result<(), IdentityError> {
+        let now = self.node.now();
         if self.node.leaving().is_flushing() && next == *self.node.identity() {
             // The core accepts the current identity again only after a leave.
-            self.node.leave(self.now);
+            self.node.leave(now);
         }
         self.update();
-        self.node.set_identity(self.now, next)?;
+        self.node.set_identity(now, next)?;
         if self.phase == Phase::Running {
             self.node.leaving_mut().forget_recipients();
         }
         if let Some(by) = self.stop_by {
-            self.leave(flush_deadline(self.now, by.duration_since(self.now)));
+            self.leave(flush_deadline(now, by.duration_since(now)));
         }
         Ok(())
     }

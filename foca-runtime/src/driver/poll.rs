@@ -408,7 +408,6 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
     }
 
     fn next_datagram(&mut self, state: &mut LockedState<I, C, B>) -> Option<(Endpoint<I>, usize)> {
-        let now = state.engine.now();
         let node = &mut state.engine.node;
         let bytes_max = node.config().datagram_bytes_max;
         if self.outgoing.len() < bytes_max {
@@ -416,7 +415,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             let received_bytes = self.received.len().max(bytes_max + 1);
             self.received.resize(received_bytes, 0);
         }
-        let datagram = node.poll_transmit(now, &mut self.outgoing)?;
+        let datagram = node.poll_transmit(node.now(), &mut self.outgoing)?;
         self.round_trip = node.take_round_trip();
         Some(datagram)
     }

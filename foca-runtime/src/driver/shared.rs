@@ -86,7 +86,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     /// backwards.
     pub(crate) fn lock_at(&self, now: Instant) -> (Guard<'_, I, C, B>, Instant) {
         let mut state = self.lock();
-        let now = state.engine.advance(now);
+        let now = state.engine.node.advance(now);
         (state, now)
     }
 
@@ -103,7 +103,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             publisher.invalidate();
         }
         let now = self.clock.as_ref().map_or(Instant::ZERO, Clock::now);
-        let now = state.engine.advance(now);
+        let now = state.engine.node.advance(now);
         command(&mut state, now)
     }
 
@@ -269,7 +269,7 @@ mod tests {
     fn commands_without_clock_use_last_round() {
         let shared = shared(None);
         assert_eq!(shared.command(|_, now| now), Instant::from_micros(100));
-        shared.lock().engine.advance(Instant::from_micros(700));
+        shared.lock().engine.node.advance(Instant::from_micros(700));
         assert_eq!(shared.command(|_, now| now), Instant::from_micros(700));
     }
 

@@ -115,23 +115,23 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Starts flushing user events and metadata before a leave. See [`Meta::start_flush`].
-    pub(crate) fn start_flush(&mut self, now: Instant, deadline: Instant) {
+    pub(crate) fn start_flush(&mut self, deadline: Instant) {
         self.leaving.stage = Stage::Flushing;
         if let Some(meta) = &mut self.extension.meta {
             if self.joining.progress.expects_peers() {
                 meta.expect_peers();
             }
-            meta.start_flush(now, deadline, &mut self.foca);
+            meta.start_flush(self.now, deadline, &mut self.foca);
         }
     }
 
     /// Starts sending the leave notice if a flush has just ended. Returns whether it did.
-    pub(crate) fn leave_if_flushed(&mut self, now: Instant) -> bool {
+    pub(crate) fn leave_if_flushed(&mut self) -> bool {
         if !self.leaving.is_flushing() || self.meta().is_some_and(Meta::is_flushing) {
             return false;
         }
         self.finish_flush();
-        self.leave(now);
+        self.leave(self.now);
         // Peers ignore a leave notice from a node that is permanently down.
         if self.status() == Status::Defunct {
             self.leaving.stage = Stage::Notified;

@@ -40,7 +40,7 @@ pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     leaving: Leave<Endpoint<I>>,
     diagnostics: Diagnostics<I>,
     encryption: Encryption,
-    /// The `now` of the most recent input.
+    /// The latest known time.
     now: Instant,
     /// The transport's datagram size limit, which caps `datagram_bytes_max`.
     transport_bytes_max: Option<usize>,
@@ -408,6 +408,12 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     fn sync_status(&mut self, now: Instant) {
         self.now = now;
         self.joining.sync_status(now, &mut self.foca);
+    }
+
+    /// Advances the known time, which never goes backwards, and returns it.
+    pub(crate) fn advance(&mut self, now: Instant) -> Instant {
+        self.now = self.now.max(now);
+        self.now
     }
 
     pub(crate) const fn now(&self) -> Instant {

@@ -290,11 +290,11 @@ impl<I: Addressable> Publisher<I> {
     /// subscribers if anything changed or `must_wake` is set.
     pub(crate) fn publish<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
-        now: Instant,
         node: &Node<I, C, B>,
         is_last: bool,
         must_wake: bool,
     ) -> Wakers {
+        let now = node.now();
         let is_ready = node.is_ready();
         self.is_dirty |= is_ready != std::mem::replace(&mut self.was_ready, is_ready);
         let is_due = is_last || must_wake || self.poll_timeout().is_some_and(|due| due <= now);
@@ -438,9 +438,7 @@ mod tests {
             while let Some(event) = self.node.poll_event() {
                 self.publisher.refresh(&self.node, &event);
             }
-            self.publisher
-                .publish(Instant::ZERO, &self.node, false, false)
-                .wake();
+            self.publisher.publish(&self.node, false, false).wake();
         }
 
         /// Returns the active members according to the node's own table.

@@ -413,6 +413,23 @@ fn senior_member_that_becomes_a_candidate_waits_for_the_leader_to_stop() {
     assert!(workers.leader().0 == 0 && workers.leader().1 > token);
 }
 
+#[test]
+fn handover_delay_of_a_new_candidate_starts_when_it_sets_its_tags() {
+    let mut workers = Workers::start(2);
+    let senior = workers.members[0].handle.clone();
+    senior.set_tags([("role", "web")]).unwrap();
+    workers.run(5 * SECOND + SECOND / 7);
+    assert_eq!(workers.leader().0, 1);
+    // Wakes the driver between two timers, so that the node's most recent input is in the past.
+    workers.run(Duration::ZERO);
+    senior.set_tags([("role", "worker")]).unwrap();
+    assert_eq!(senior.leading(is_worker), None);
+    workers.run(2 * SECOND - SECOND / 100);
+    assert_eq!(senior.leading(is_worker), None);
+    workers.run(SECOND / 50);
+    assert_eq!(workers.leader().0, 0);
+}
+
 /// Released versions publish no election record and rank candidates by generation.
 #[test]
 fn rank_moves_into_the_generation_for_a_candidate_without_a_record() {
