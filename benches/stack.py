@@ -5,8 +5,9 @@
     cargo build --release -p benches --bin stack-node
     benches/stack.py
     benches/stack.py --only join,memory --members 1000 --runs 3
+    benches/stack.py --only crash,failover,silent,idle,stress --agent-flags='--profile fast'
 
-It needs Linux, and moves itself into a new network namespace. Samples are printed to stderr.
+It needs Linux and nft, and moves itself into a new network namespace. Samples go to stderr.
 """
 
 from __future__ import annotations
@@ -33,14 +34,18 @@ from collections.abc import Callable, Iterator
 from crashes import (
     FIRST_PORT,
     ROOT,
+    SEEDS,
     TIMEOUT_SECONDS,
     cpu_seconds,
     detect_crash,
+    has_reported,
     log_offsets,
+    loopback_traffic,
     proc_field,
     start_cluster,
+    wait_until,
 )
-from stack_agents import FocaAgent, SerfAgent
+from stack_agents import FocaAgent, SerfAgent, first_event
 
 # The load generator's first member, and the address of the one real member beside it.
 LOAD_SEED = "127.1.0.1:7000"
@@ -48,6 +53,8 @@ REAL_ADDR = f"127.0.0.1:{FIRST_PORT}"
 SIMULATED_MEMBERS_MAX = 1000
 PAUSED_AGENTS_MAX = 20
 PAUSE_TOLERANCE = "--pause-tolerance=10s"
+STRESS_LOSS_PERCENT = 10
+STRESS_PAUSE_SECONDS = 2
 STOP_SIGNALS = [signal.SIGHUP, signal.SIGINT, signal.SIGTERM]
 # Set in the environment once the script runs in its own network namespace.
 IN_NAMESPACE = "FOCA_BENCH_IN_NAMESPACE"
@@ -341,9 +348,139 @@ def pause(args: Args) -> Samples:
         yield f"`kill -9` is known to all, with `{PAUSE_TOLERANCE}`, s", seconds
 
 
+@contextlib.contextmanager
+def dropping(packets: str) -> Iterator[None]:
+    """Silently drop the incoming packets that match an nft expression."""
+    chain = f"type filter hook input priority 0; {packets} drop;"
+    subprocess.run(["nft", f"table inet bench {{ chain input {{ {chain} }}; }}"], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["nft", "delete table inet bench"], check=True)
+
+
+def count_downs(agents: Cluster) -> int:
+    """Return the number of Down events that the agents have logged since they first started."""
+    return sum(event.state == "down" for agent in agents for event in agent.events(0))
+
+
+def silent(args: Args) -> Samples:
+    def trial(agents: Cluster) -> float:
+        victim, *peers = random.sample(agents, len(agents))
+        with dropping(f"meta l4proto {{ udp, tcp }} th dport {victim.port}"):
+            start = time.time()
+            victim.process.send_signal(signal.SIGSTOP)
+            seconds = time_until_all(
+                args, peers, start, lambda peer: first_event(peer, victim, start, {"down"})
+            )
+            victim.kill()
+        offsets = log_offsets(peers)
+        victim.start()
+        wait_until(
+            lambda: all(has_reported(*peer, "up", {victim.port}) for peer in offsets.items())
+        )
+        return seconds
+
+    for seconds in run_trials(args, "foca", args.agent_flags, trial):
+        yield f"a silent host is known to all of {args.agents} agents, s", seconds
+
+
+def idle(args: Args) -> Samples:
+    def counters() -> tuple[float, float, int]:
+        spent = sum(cpu_seconds(agent.process) for agent in agents)
+        return time.monotonic(), spent, loopback_traffic().bytes
+
+    with cluster(args, "foca", args.agent_flags) as agents:
+        for _ in range(args.runs):
+            before = counters()
+            time.sleep(args.seconds)
+            elapsed, cpu, sent = (new - old for old, new in zip(before, counters(), strict=True))
+            label = f"an idle agent among {args.agents}"
+            yield f"{label}, kB/s sent with IP headers", sent / elapsed / len(agents) / 1000
+            yield f"{label}, % of a core", cpu / elapsed / len(agents) * 100
+
+
+def stress(args: Args) -> Samples:
+    with contextlib.ExitStack() as stack:
+        agents = stack.enter_context(cluster(args, "foca", args.agent_flags))
+        stack.enter_context(dropping(f"numgen random mod 100 < {STRESS_LOSS_PERCENT}"))
+        for _ in range(args.busy):
+            loop = stack.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
+            stack.callback(loop.kill)
+        end = time.monotonic() + args.minutes * 60
+        while time.monotonic() < end:
+            victim = random.choice(agents)
+            for number in [signal.SIGSTOP, signal.SIGCONT]:
+                victim.process.send_signal(number)
+                time.sleep(STRESS_PAUSE_SECONDS)
+        label = f"{STRESS_LOSS_PERCENT} % loss and {STRESS_PAUSE_SECONDS} s pauses"
+        yield f"Down events in {args.minutes:g} minutes with {label}", count_downs(agents)
+
+
+def switch(args: Args) -> Samples:
+    with cluster(args, "foca", args.agent_flags) as agents:
+        flags = {agent: agent.flags for agent in agents}
+        for profile in ["fast", "lan"]:
+            for agent in agents:
+                agent.process.terminate()
+                agent.process.wait()
+                agent.flags = [*flags[agent], f"--profile={profile}"]
+                offset = agent.log_offset()
+                agent.start()
+                wait_until(lambda a=agent, o=offset: "joined the cluster" in a.read_log(o))
+                time.sleep(args.downtime)
+        time.sleep(2 * args.settle)
+        yield "Down events in rolling restarts from `lan` to `fast` and back", count_downs(agents)
+
+
+def failover(args: Args) -> Samples:
+    def start(port: int) -> None:
+        command = [args.node, "candidate", f"127.0.0.1:{port}", str(args.agents), store.name]
+        command += [f"--seed={seed}" for seed in SEEDS] + args.agent_flags
+        pipe = subprocess.PIPE
+        nodes[port] = stack.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe))
+        stack.callback(nodes[port].kill)
+
+    def wait_for_join(port: int) -> None:
+        output = nodes[port].stdout
+        if not select.select([output], [], [], TIMEOUT_SECONDS)[0] or not output.readline():
+            raise SystemExit("a candidate did not join")
+
+    def writes() -> list[tuple[float, int]]:
+        """Return the time and the writer's port of each accepted write."""
+        lines = (line.split() for line in pathlib.Path(store.name).read_text().splitlines())
+        return [(float(at), int(port)) for _token, at, port in lines]
+
+    def trial(stop_leader: Callable[[Process], object]) -> float:
+        time.sleep(args.settle * random.uniform(0.7, 1))
+        wait_until(writes)
+        _, leader = writes()[-1]
+        stopped_at = time.time()
+        stop_leader(nodes[leader])
+        time.sleep(args.settle / 2)
+        wait_until(lambda: writes()[-1][1] != leader)
+        taken_at = min(at for at, port in writes() if at > stopped_at and port != leader)
+        nodes[leader].wait()
+        start(leader)
+        wait_for_join(leader)
+        return taken_at - stopped_at
+
+    nodes: dict[int, Process] = {}
+    stops = {"`kill -9`": subprocess.Popen.kill, "graceful leave": lambda node: node.stdin.close()}
+    with tempfile.NamedTemporaryFile() as store, contextlib.ExitStack() as stack:
+        for number in range(args.agents):
+            start(FIRST_PORT + number)
+        for port in nodes:
+            wait_for_join(port)
+        for name, stop_leader in stops.items():
+            for _ in range(args.runs):
+                yield f"a new leader writes after the leader's {name}, s", trial(stop_leader)
+
+
+DEFAULT_SCENARIOS = [cold_start, join, memory, cpu, files, ring, query, restart, tags, crash, pause]
 SCENARIOS = {
     scenario.__name__.replace("_", "-"): scenario
-    for scenario in [cold_start, join, memory, cpu, files, ring, query, restart, tags, crash, pause]
+    for scenario in [*DEFAULT_SCENARIOS, failover, silent, idle, stress, switch]
 }
 
 
@@ -362,7 +499,8 @@ def parse_args() -> Args:
     def add(flag: str, kind: Callable, default: object, text: str) -> None:
         parser.add_argument(flag, type=kind, default=default, help=f"{text} [%(default)s]")
 
-    add("--only", scenario_names, ",".join(SCENARIOS), "scenarios, separated by commas")
+    default = ",".join(name for name in SCENARIOS if SCENARIOS[name] in DEFAULT_SCENARIOS)
+    add("--only", scenario_names, default, f"some of {', '.join(SCENARIOS)}, separated by commas")
     add("--runs", int, 5, "samples per row")
     add("--members", int, 10000, f"generated members; at most {SIMULATED_MEMBERS_MAX} simulated")
     add("--agents", int, 50, "size of the clusters of real agents")
@@ -371,6 +509,8 @@ def parse_args() -> Args:
     add("--seconds", float, 15, "duration of one CPU sample")
     add("--settle", float, 3, "seconds before a measurement")
     add("--pause", float, 8, "seconds for which agents are paused")
+    add("--minutes", float, 10, "duration of the stress scenario")
+    add("--busy", int, os.cpu_count(), "busy loops during the stress scenario")
     add("--agent", str, str(ROOT / "target/release/foca-agent"), "agent binary")
     add("--agent-flags", shlex.split, "", "more flags, as in --agent-flags='--profile wan'")
     add("--node", str, str(ROOT / "target/release/stack-node"), "stack-node binary")

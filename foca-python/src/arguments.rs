@@ -30,7 +30,7 @@ pub(crate) struct Options {
     pub(crate) advertise: Option<String>,
     pub(crate) transport: String,
     pub(crate) profile: String,
-    pub(crate) pause_tolerance: f64,
+    pub(crate) pause_tolerance: Option<f64>,
     pub(crate) probe_interval: Option<f64>,
     pub(crate) datagram_size: Option<i64>,
     pub(crate) name: Option<String>,
@@ -70,10 +70,11 @@ pub(crate) fn start_error(error: io::Error) -> PyErr {
 pub(crate) fn profile(name: &str) -> PyResult<Config> {
     match name {
         "lan" => Ok(Config::lan()),
+        "fast" => Ok(Config::fast()),
         "wan" => Ok(Config::wan()),
         "local" => Ok(Config::local()),
         _ => Err(PyValueError::new_err(format!(
-            "profile must be \"lan\", \"wan\" or \"local\", not {name:?}"
+            "profile must be \"lan\", \"fast\", \"wan\" or \"local\", not {name:?}"
         ))),
     }
 }

@@ -15,12 +15,10 @@ use crate::arguments::{self, Options};
 /// options.
 pub(crate) fn config(options: &Options) -> PyResult<Config> {
     let profile = arguments::profile(&options.profile)?;
-    let tolerance = within(
-        "pause_tolerance",
-        options.pause_tolerance,
-        0.0..=3_600.0,
-        "seconds",
-    )?;
+    let tolerance = match options.pause_tolerance {
+        Some(time) => Duration::from_secs_f64(within("pause_tolerance", time, 0.0..=3_600.0, "seconds")?),
+        None => profile.pause_tolerance,
+    };
     let period = match options.probe_interval {
         Some(time) => {
             Duration::from_secs_f64(within("probe_interval", time, 0.1..=60.0, "seconds")?)
@@ -33,7 +31,7 @@ pub(crate) fn config(options: &Options) -> PyResult<Config> {
     };
     let config = profile.with_probe_period(period).and_then(|config| {
         config.with(|settings| {
-            settings.pause_tolerance = Duration::from_secs_f64(tolerance);
+            settings.pause_tolerance = tolerance;
             settings.datagram_bytes_max = bytes;
         })
     });

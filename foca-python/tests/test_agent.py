@@ -1,6 +1,7 @@
 """Python members in one cluster with agents."""
 
 import secrets
+import signal
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -25,6 +26,18 @@ def test_agents_and_python_form_one_cluster(
 
         program.kill()
         assert history(changes, other.addr, "down")[-1] == "down"
+
+
+def test_fast_profile_tolerates_a_pause_by_default(agent: str, run: Callable[..., Program]) -> None:
+    with blocking.join("127.0.0.1:0", profile="fast") as node:
+        program = run(agent, "run", "127.0.0.1:0", "--profile", "fast", "-a", node.addr)
+        node.wait_for_members(2, timeout=10)
+        program.send_signal(signal.SIGSTOP)
+        stopped_at = time.monotonic()
+        while len(node.members) == 2:
+            time.sleep(0.01)
+        # A lower bound, which a busy machine cannot break.
+        assert time.monotonic() - stopped_at > 3
 
 
 def test_other_clusters_are_rejected(agent: str, run: Callable[..., Program]) -> None:

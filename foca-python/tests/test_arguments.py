@@ -26,7 +26,7 @@ ANY = "127.0.0.1:0"
             'must be "send" or "accept"',
         ),
         ({"addr": ANY, "plaintext": "accept"}, "with a secret"),
-        ({"addr": ANY, "profile": "fast"}, 'must be "lan", "wan" or "local"'),
+        ({"addr": ANY, "profile": "moon"}, 'must be "lan", "fast", "wan" or "local"'),
         ({"addr": ANY, "pause_tolerance": -1}, "pause_tolerance must be from 0 to 3600 seconds"),
         ({"addr": ANY, "probe_interval": float("nan")}, "probe_interval must be from 0.1 to 60"),
         ({"addr": ANY, "datagram_size": 512}, "datagram_size must be from 1172 to 9000 bytes"),

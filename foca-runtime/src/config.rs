@@ -401,6 +401,14 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for NodeConfig<I, C,
             .finish_non_exhaustive()
     }
 }
+/// Returns how much longer the runtime's own checks wait for a paused process.
+pub(crate) fn tolerated_pause(config: &Config) -> Duration {
+    match config.runtime_tolerates_pauses {
+        true => config.pause_tolerance,
+        false => Duration::ZERO,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
 use foca_meta::{PING_QUERY, QueryError, UserEvent};
 
 use crate::Addressable;
-use crate::config::Retention;
+use crate::config::{Retention, tolerated_pause};
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
 use crate::election::state::ElectionState;
@@ -118,7 +118,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
 
     fn own_timeout(&self) -> Option<Instant> {
         let view = self.publisher().and_then(Publisher::poll_timeout);
-        let election = self.election().and_then(ElectionState::poll_timeout);
+        let election = self
+            .election()
+            .and_then(|election| election.poll_timeout(self.node.config().handover_delay));
         [self.stop_by, view, election].into_iter().flatten().min()
     }
 
@@ -185,14 +187,17 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         election.run(&Context {
             now,
             members: node,
+            handover_delay: node.config().handover_delay,
             stability: &self.stability,
         });
         let probe_period = node.config().probe_period;
         while let Some(action) = election.poll_action() {
             match action {
                 Action::Ping(peer) => {
-                    // Long enough for two retransmissions.
-                    let sent = node.query(now, &peer, (PING_QUERY, &[]), probe_period * 3 / 2);
+                    // Long enough for two retransmissions. A candidate steps down after two missed
+                    // pings, so each waits for half of a tolerated pause.
+                    let timeout = probe_period * 3 / 2 + tolerated_pause(node.config()) / 2;
+                    let sent = node.query(now, &peer, (PING_QUERY, &[]), timeout);
                     election.reachability.on_ping(now, peer, sent.ok());
                 }
                 Action::Publish { record, is_urgent } => {
@@ -279,6 +284,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let context = Context {
             now,
             members: &self.node,
+            handover_delay: self.node.config().handover_delay,
             stability: &self.stability,
         };
         let output = command(election, &context);

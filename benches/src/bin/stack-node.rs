@@ -21,6 +21,8 @@ enum Command {
         peer: SocketAddrV4,
         downtime_ms: u64,
     },
+    /// Take part in an election, and write to a store while leading
+    Candidate(Box<stack::Candidate>),
     /// Join the load generator, print the seconds per ring lookup, then keep a ring current
     Ring { members: usize, addr: SocketAddrV4 },
 }
@@ -38,6 +40,7 @@ fn main() -> io::Result<()> {
             peer,
             downtime_ms,
         } => stack::generate_load(members, peer, Duration::from_millis(downtime_ms)),
+        Command::Candidate(candidate) => candidate.run(),
         Command::Ring { members, addr } => stack::keep_ring(members, addr.into()),
     }
 }

@@ -1,5 +1,6 @@
 //! Nodes for the whole-stack benchmark, `stack.py`. Every member has a name and three tags.
 
+mod candidate;
 mod cold_start;
 #[cfg(target_os = "linux")]
 mod load;
@@ -9,6 +10,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use foca_runtime::{NodeConfig, NodeId, PostcardCodec};
 
+pub use candidate::Candidate;
 pub use cold_start::cold_start;
 #[cfg(target_os = "linux")]
 pub use load::generate_load;

@@ -11,13 +11,14 @@ use clap::{
     ArgMatches, Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand,
     ValueEnum,
 };
-use foca_runtime_tokio::Transports;
+use foca_runtime_tokio::{Config, Transports};
 
 #[cfg(unix)]
 use crate::cli::client_args as client;
 use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
 use crate::cli::effective_settings::{BIND, BIND_ADDR, Settings};
+use crate::cli::profile::{IsFast, accept_fast};
 use crate::cli::tuning::Tuning;
 #[cfg(not(unix))]
 use crate::cli::unix_only;
@@ -192,8 +193,12 @@ pub(crate) enum Action {
 
 #[derive(Args, Clone, Debug)]
 // The doc comment of the flattened `RunOptions` would otherwise describe the command.
-#[command(about = "Run the agent")]
+#[command(about = "Run the agent", mut_args = accept_fast)]
 pub(crate) struct AgentOptions {
+    // Before `run`, whose parser removes the value of `--profile`.
+    #[command(flatten)]
+    is_fast: IsFast,
+
     #[command(flatten)]
     pub(crate) run: RunOptions,
 
@@ -202,7 +207,7 @@ pub(crate) struct AgentOptions {
     bind: Option<String>,
 
     #[command(flatten)]
-    pub(crate) tuning: Tuning,
+    tuning: Tuning,
 
     /// TOML config file. Its keys are the long option names. Command-line options take precedence.
     /// Reloaded by `foca-agent reload` or SIGHUP.
@@ -304,6 +309,14 @@ pub(crate) struct AgentOptions {
 }
 
 impl AgentOptions {
+    /// Returns the protocol configuration of the profile, with the tuning options applied.
+    pub(crate) fn protocol(&self) -> Config {
+        match self.is_fast {
+            IsFast(true) => self.tuning.apply(&Config::fast()),
+            IsFast(false) => self.tuning.apply(&self.run.profile.config()),
+        }
+    }
+
     /// Returns warnings about probable mistakes in the config file.
     pub(crate) fn warnings(&self) -> &[String] {
         self.file.as_ref().map_or(&[], |file| &file.warnings)
@@ -321,6 +334,7 @@ impl AgentOptions {
 impl From<RunOptions> for AgentOptions {
     fn from(run: RunOptions) -> Self {
         Self {
+            is_fast: IsFast(false),
             run,
             bind: None,
             tuning: Tuning::default(),

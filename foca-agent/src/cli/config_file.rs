@@ -555,7 +555,7 @@ mod tests {
             ),
             (
                 "profile = 'moon'",
-                "1:1: invalid value 'moon' for '--profile <PROFILE>' [possible values: lan, wan, local]",
+                "1:1: invalid value 'moon' for '--profile <PROFILE>' [possible values: lan, wan, local, fast]",
             ),
             (
                 "cluster = ['a', 'b']",

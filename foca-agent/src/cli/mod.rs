@@ -7,6 +7,7 @@ pub(crate) mod compat;
 pub(crate) mod config_file;
 pub(crate) mod dispatch;
 pub(crate) mod effective_settings;
+pub(crate) mod profile;
 pub(crate) mod tuning;
 #[cfg(not(unix))]
 pub(crate) mod unix_only;

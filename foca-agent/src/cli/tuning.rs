@@ -24,7 +24,8 @@ const PAUSE_TOLERANCE_MAX: Duration = Duration::from_secs(3_600);
 pub(crate) struct Tuning {
     /// Extra time for which a silent member stays suspect before it is declared down, such as 10s,
     /// to survive garbage collection or VM migration. Delays the detection of a failed host, but
-    /// not that of a crashed process if ICMP errors arrive. Set it on all members. Defaults to 0s.
+    /// not that of a crashed process if ICMP errors arrive. Set it on all members. Defaults to 0s,
+    /// or 3s with --profile fast.
     #[arg(long, value_name = "TIME", value_parser = parse_pause_tolerance)]
     pause_tolerance: Option<Duration>,
 
@@ -74,35 +75,40 @@ fn parse_datagram_size(text: &str) -> Result<usize, String> {
 
 #[cfg(test)]
 mod tests {
-    use clap::{Parser as _, ValueEnum as _};
+    use clap::Parser as _;
     use foca_runtime_tokio::io::Instant;
     use foca_runtime_tokio::limits::QUERY_BYTES_MAX;
     use foca_runtime_tokio::protocol::Node;
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
 
     use super::*;
-    use crate::Profile;
     use crate::cli::args::{Action, Arguments};
 
-    fn parse(options: &str) -> Result<Tuning, String> {
+    fn parse(options: &str) -> Result<Config, String> {
         let line = format!("foca-agent run 127.0.0.1:0 {options}");
         let arguments = Arguments::try_parse_from(line.split_whitespace());
         let Action::Run(options) = arguments.map_err(|error| error.to_string())?.action else {
             panic!("expected the run command");
         };
-        Ok(options.tuning)
+        Ok(options.protocol())
     }
 
     #[test]
     fn limits_are_valid_with_every_profile() {
-        for profile in Profile::value_variants().iter().map(|name| name.config()) {
-            assert_eq!(parse("").unwrap().apply(&profile), profile);
+        assert_eq!(parse(""), Ok(Config::lan()));
+        for (name, profile) in [
+            ("lan", Config::lan()),
+            ("wan", Config::wan()),
+            ("local", Config::local()),
+            ("fast", Config::fast()),
+        ] {
+            assert_eq!(parse(&format!("--profile {name}")), Ok(profile));
             for (tolerance, interval, size) in [(0, 100, 1_172), (3_600, 60_000, 9_000)] {
                 let options = format!(
-                    "--pause-tolerance {tolerance} --probe-interval {interval}ms \
+                    "--profile {name} --pause-tolerance {tolerance} --probe-interval {interval}ms \
                      --datagram-size {size}"
                 );
-                let config = parse(&options).unwrap().apply(&profile);
+                let config = parse(&options).unwrap();
                 assert_eq!(config.pause_tolerance.as_secs(), tolerance);
                 assert_eq!(config.probe_period.as_millis(), interval);
                 assert_eq!(config.datagram_bytes_max, size);
@@ -130,9 +136,8 @@ mod tests {
     fn smallest_datagram_holds_the_largest_query() {
         let addr = "[2001:db8::1]:65535".parse().unwrap();
         let id = NodeId::starting_now(addr);
-        let tuning = parse("--datagram-size 1172").unwrap();
         let config = NodeConfig::new(id, PostcardCodec)
-            .config(tuning.apply(&Config::lan()))
+            .config(parse("--datagram-size 1172").unwrap())
             .secret("00".repeat(16) + "0123456789abcdef0123456789abcdef")
             .meta(&());
         let mut node = Node::new(config, Instant::ZERO).unwrap();

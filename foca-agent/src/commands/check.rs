@@ -93,7 +93,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
 /// Returns the effective tuning as a TOML comment, because as keys the defaults would no longer
 /// follow the profile.
 fn describe_tuning(options: &AgentOptions) -> String {
-    let config = options.tuning.apply(&options.run.profile.config());
+    let config = options.protocol();
     let [_transport, others @ ..] = ActiveTuning::new(&config, options.transport).describe();
     format!("# {}\n", others.join(", "))
 }

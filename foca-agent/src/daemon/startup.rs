@@ -75,7 +75,7 @@ impl Startup {
         let mut meta_settings = MetaSettings::default();
         meta_settings.events_wait = EVENTS_WAIT;
         let mut config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
-            .config(options.tuning.apply(&options.run.profile.config()))
+            .config(options.protocol())
             .meta_settings(meta_settings)
             .tags(self.layers.merged())
             // Publish metadata even without a name or tags, so that peers do not wait for it.

@@ -29,6 +29,10 @@ const RECONCILIATION_BYTES_PER_SECOND: NonZeroU32 = NonZeroU32::new(128 * 1_024)
 /// anti-entropy repairs larger backlogs more cheaply.
 const GOSSIP_BURST: Option<NonZeroU32> = NonZeroU32::new(32 * 1_024);
 
+/// Handover delay of all presets but [`Config::fast`].
+#[cfg(feature = "extensions")]
+const HANDOVER_DELAY: Duration = Duration::from_secs(2);
+
 /// Returns a duration setting that is `value` in a small cluster and grows by `value` with each
 /// tenfold increase in cluster size.
 fn scaled(value: Duration) -> Scaled<Duration> {
@@ -102,6 +106,10 @@ impl Default for Settings {
             replies_max: 32,
             relays_max: 1_024,
             pause_tolerance: Duration::ZERO,
+            #[cfg(feature = "extensions")]
+            handover_delay: HANDOVER_DELAY,
+            #[cfg(feature = "extensions")]
+            runtime_tolerates_pauses: false,
         }
     }
 }
@@ -133,6 +141,38 @@ impl Config {
             periodic_gossip: periodic(200, 3),
             lonely_retry_max: Duration::from_secs(8),
             ..Settings::in_periods(Duration::from_secs(1), 4)
+        })
+    }
+
+    /// Returns the preset for quick failover within a data centre, with ten probes per second.
+    ///
+    /// A crashed process is detected ten times as fast as with [`lan`](Self::lan) if its host
+    /// returns ICMP errors, so a quick restart counts as a crash. A silent member gets a
+    /// [`pause_tolerance`](Settings::pause_tolerance) of three seconds, so a failed host takes
+    /// about as long as with `lan`.
+    #[cfg(not(foca_small))]
+    #[must_use]
+    pub fn fast() -> Self {
+        Self(Settings {
+            periodic_announce: periodic(30_000, 1),
+            periodic_announce_to_down: periodic(1_000, 1),
+            periodic_gossip: periodic(20, 3),
+            lonely_retry_min: Duration::from_millis(200),
+            lonely_retry_max: Duration::from_secs(2),
+            // The confirmation of a failed probe takes most of the detection time.
+            detector: Detector {
+                check: Some(crate::Check {
+                    rounds_per_period: 4,
+                    ..crate::Check::default()
+                }),
+                ..Detector::default()
+            },
+            pause_tolerance: Duration::from_secs(3),
+            #[cfg(feature = "extensions")]
+            handover_delay: Duration::from_millis(350),
+            #[cfg(feature = "extensions")]
+            runtime_tolerates_pauses: true,
+            ..Settings::in_periods(Duration::from_millis(100), 4)
         })
     }
 
@@ -172,7 +212,8 @@ impl Config {
     /// Returns a copy of this configuration that probes every `period`.
     ///
     /// `probe_rtt`, `suspicion` and `reconciliation` change in proportion. The gossip interval
-    /// shrinks in proportion, so that refutations arrive in time, but it never grows.
+    /// shrinks in proportion, so that refutations arrive in time, but it never grows. A
+    /// `handover_delay` below two seconds grows in proportion up to that, but it never shrinks.
     ///
     /// # Errors
     ///
@@ -195,6 +236,11 @@ impl Config {
             settings.reconciliation = self.reconciliation.map(scale_both);
             if let Some(gossip) = &mut settings.periodic_gossip {
                 gossip.every = gossip.every.min(scale(gossip.every));
+            }
+            #[cfg(feature = "extensions")]
+            {
+                let scaled = scale(self.handover_delay).min(HANDOVER_DELAY);
+                settings.handover_delay = self.handover_delay.max(scaled);
             }
         })
     }
@@ -226,7 +272,12 @@ mod tests {
 
     #[test]
     fn presets_are_valid() {
-        for config in [Config::lan(), Config::wan(), Config::local()] {
+        for config in [
+            Config::lan(),
+            Config::fast(),
+            Config::wan(),
+            Config::local(),
+        ] {
             assert_eq!(Config::new(config.clone().into()), Ok(config.clone()));
             assert_eq!(Config::new(config.foca2().into()), Ok(config.foca2()));
         }
@@ -255,6 +306,21 @@ mod tests {
             wan.with_probe_period(Duration::ZERO),
             Err(ConfigError::ProbeRtt)
         );
+    }
+
+    #[cfg(feature = "extensions")]
+    #[test]
+    fn only_a_short_handover_delay_follows_the_probe_period() {
+        let delays = |config: Config| {
+            [50, 100, 200, 60_000].map(|period| {
+                let config = config.with_probe_period(Duration::from_millis(period));
+                config.expect("valid").handover_delay.as_millis()
+            })
+        };
+        for config in [Config::lan(), Config::wan(), Config::local()] {
+            assert_eq!(delays(config), [2_000; 4]);
+        }
+        assert_eq!(delays(Config::fast()), [350, 350, 700, 2_000]);
     }
 
     /// Rule: TIME-4

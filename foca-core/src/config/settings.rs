@@ -66,8 +66,8 @@ pub struct Periodic {
 /// `rules` for migrations. The rest are for experiments; the presets choose values that suit any
 /// cluster size.
 ///
-/// Defaults are those of [`Config::simple`]. Durations other than `pause_tolerance` must be at
-/// least a microsecond, and limits nonzero.
+/// Defaults are those of [`Config::simple`]. Durations other than `pause_tolerance` and
+/// `handover_delay` must be at least a microsecond, and limits nonzero.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[cfg_attr(
     feature = "serde",
@@ -249,6 +249,19 @@ pub struct Settings {
     /// Set it on all members: a peer's `Down` is accepted regardless, so the member with the lowest
     /// tolerance decides.
     pub pause_tolerance: Duration,
+
+    // Only `foca-runtime` reads these. The feature keeps them out of firmware.
+    /// How long a candidate must be first in line before it leads an election of `foca-runtime`.
+    /// Two seconds by default.
+    ///
+    /// The previous leader must learn of the change meanwhile, so two members can lead at once if
+    /// this is shorter than the time that a metadata change takes to spread.
+    #[cfg(feature = "extensions")]
+    pub handover_delay: Duration,
+    /// Whether `foca-runtime` also waits for `pause_tolerance` before its health check reports a
+    /// stall, and before a candidate that cannot reach its quorum steps down. False by default.
+    #[cfg(feature = "extensions")]
+    pub runtime_tolerates_pauses: bool,
 }
 
 /// Validated [`Settings`].

@@ -47,7 +47,7 @@ def join(
     advertise: str | None = None,
     transport: Transport = "udp",
     profile: Profile = "lan",
-    pause_tolerance: float = 0,
+    pause_tolerance: float | None = None,
     probe_interval: float | None = None,
     datagram_size: int | None = None,
     name: str | None = None,
@@ -84,13 +84,13 @@ def join(
         transport: ``"udp"``, or ``"tcp"`` where UDP is blocked. To switch a running cluster,
             restart all members with ``"udp,tcp"``, then ``"tcp,udp"``, then ``"tcp"``: a node sends
             on the first transport in its list and receives on all of them.
-        profile: the timing preset: ``"lan"``, ``"wan"``, or ``"local"`` for tests on one machine.
-            Use the same ``profile``, ``pause_tolerance``, ``probe_interval`` and ``datagram_size``
-            on all members.
+        profile: the timing preset: ``"lan"``, ``"fast"`` for quick failover, ``"wan"``, or
+            ``"local"`` for tests on one machine. Use the same ``profile``, ``pause_tolerance``,
+            ``probe_interval`` and ``datagram_size`` on all members.
         pause_tolerance: extra seconds for which a silent member stays suspect before it is
             declared down, so that it survives a pause such as VM migration. At most 3600. It
             delays the detection of a failed host, but not that of a crashed process if ICMP
-            errors arrive.
+            errors arrive. Defaults to 0, or 3 with ``"fast"``.
         probe_interval: seconds between probes, from 0.1 to 60. The failure detector's timeouts
             scale with it. Defaults to that of the profile.
         datagram_size: the largest UDP payload to send or accept, from 1172 to 9000 bytes.

@@ -25,7 +25,7 @@ class Options(TypedDict):
     advertise: str | None
     transport: str
     profile: str
-    pause_tolerance: float
+    pause_tolerance: float | None
     probe_interval: float | None
     datagram_size: int | None
     name: str | None

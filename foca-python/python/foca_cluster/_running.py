@@ -27,7 +27,7 @@ LEAVE_TIMEOUT = 3.0
 
 LEFT_MESSAGE = "this member has left the cluster"
 
-Profile = Literal["lan", "wan", "local"]
+Profile = Literal["lan", "fast", "wan", "local"]
 Plaintext = Literal["send", "accept"]
 Transport = Literal["udp", "tcp", "udp,tcp", "tcp,udp"]
 
@@ -50,7 +50,7 @@ def start(
     advertise: str | None,
     transport: Transport,
     profile: Profile,
-    pause_tolerance: float,
+    pause_tolerance: float | None,
     probe_interval: float | None,
     datagram_size: int | None,
     name: str | None,

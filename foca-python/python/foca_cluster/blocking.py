@@ -52,7 +52,7 @@ def join(
     advertise: str | None = None,
     transport: Transport = "udp",
     profile: Profile = "lan",
-    pause_tolerance: float = 0,
+    pause_tolerance: float | None = None,
     probe_interval: float | None = None,
     datagram_size: int | None = None,
     name: str | None = None,

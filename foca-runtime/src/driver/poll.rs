@@ -8,6 +8,7 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Instant, Reject, RoundTrip, Unsent};
 
 use crate::driver::shared::{Guard, LockedState, Shared};
+use crate::driver::watchdog::stall_timeout;
 use crate::engine::Phase;
 use crate::io::adapter::Io;
 use crate::io::send_grace::SendGrace;
@@ -65,8 +66,8 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     stall_log: LogThrottle,
     /// The deadline of the armed timer.
     wakes_at: Option<Instant>,
-    /// The probe period that was in effect at the end of the most recent round.
-    probe_period: Duration,
+    /// The stall timeout that was in effect at the end of the most recent round.
+    stall_timeout: Duration,
     /// The total time that the machine had been suspended as of the previous check.
     suspended: Duration,
     lookup: Lookup,
@@ -93,7 +94,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let cuts_off = io.cuts_off();
         let mut state = shared.lock();
         state.engine.node.expect_refusals();
-        let probe_period = state.engine.node.config().probe_period;
+        let stall_timeout = stall_timeout(state.engine.node.config());
         let received_bytes = match cuts_off {
             // The extra byte reveals an oversized datagram.
             true => state.engine.node.config().datagram_bytes_max + 1,
@@ -103,7 +104,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         Self {
             shared,
             wakes_at: None,
-            probe_period,
+            stall_timeout,
             suspended: io.suspended(),
             io,
             received: vec![0; received_bytes],
@@ -153,7 +154,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             false => state.engine.poll_timeout(),
         };
         let is_notified = state.engine.node.leaving().stage() == Stage::Notified;
-        self.probe_period = state.engine.node.config().probe_period;
+        self.stall_timeout = stall_timeout(state.engine.node.config());
         drop(state);
         if let Some(publication) = publication {
             shared.deliver(publication);
@@ -176,7 +177,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
     pub(crate) fn park(&self, waker: &Waker) {
         self.shared
             .watchdog
-            .on_park(self.wakes_at, self.probe_period, waker);
+            .on_park(self.wakes_at, self.stall_timeout, waker);
     }
 
     /// Detects a process stall or system suspend since the last poll.

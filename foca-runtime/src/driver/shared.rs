@@ -11,7 +11,7 @@ use crate::Addressable;
 use crate::driver::event_queue::EventQueue;
 use crate::driver::pending_queries::{CompletedQueries, PendingQueries};
 use crate::driver::stats::DriverStats;
-use crate::driver::watchdog::Watchdog;
+use crate::driver::watchdog::{Watchdog, stall_timeout};
 use crate::engine::{Engine, Output, Phase};
 use crate::io::adapter::WriteMetrics;
 use crate::io::clock::Clock;
@@ -54,7 +54,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let watchdog = Watchdog::new(
             engine.node.now(),
             clock.clone(),
-            engine.node.config().probe_period,
+            stall_timeout(engine.node.config()),
         );
         let state = LockedState {
             engine,

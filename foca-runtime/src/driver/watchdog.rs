@@ -4,8 +4,9 @@ use std::sync::Mutex;
 use std::task::Waker;
 use std::time::Duration;
 
-use foca_core::Instant;
+use foca_core::{Config, Instant};
 
+use crate::config::tolerated_pause;
 use crate::io::clock::Clock;
 use crate::notify::lock;
 
@@ -16,6 +17,14 @@ const STALL_PERIODS: u32 = 5;
 /// Lower limit of the stall timeout, so that a scheduling delay does not fail a health check if
 /// probes are frequent.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// Returns the time by which a driver must be late to count as stalled.
+pub(crate) fn stall_timeout(config: &Config) -> Duration {
+    let periods = config.probe_period.saturating_mul(STALL_PERIODS);
+    periods
+        .max(STALL_TIMEOUT_MIN)
+        .saturating_add(tolerated_pause(config))
+}
 
 /// The result of the driver health check, [`Handle::liveness`](crate::Handle::liveness).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -41,16 +50,16 @@ pub(crate) struct Watchdog {
 struct State {
     /// When the driver should run next. `None` while it waits for input without a timer.
     due: Option<Instant>,
-    probe_period: Duration,
+    timeout: Duration,
     driver: Option<Waker>,
     has_ended: bool,
 }
 
 impl Watchdog {
-    pub(crate) const fn new(now: Instant, clock: Option<Clock>, probe_period: Duration) -> Self {
+    pub(crate) const fn new(now: Instant, clock: Option<Clock>, timeout: Duration) -> Self {
         let state = State {
             due: Some(now),
-            probe_period,
+            timeout,
             driver: None,
             has_ended: false,
         };
@@ -66,12 +75,12 @@ impl Watchdog {
     }
 
     /// Records that the driver waits for input, or until `timer`.
-    pub(crate) fn on_park(&self, timer: Option<Instant>, probe_period: Duration, waker: &Waker) {
+    pub(crate) fn on_park(&self, timer: Option<Instant>, timeout: Duration, waker: &Waker) {
         // Wakers are foreign code, so they are cloned and dropped outside the lock.
         let waker = waker.clone();
         let mut state = lock(&self.state);
         state.due = timer;
-        state.probe_period = probe_period;
+        state.timeout = timeout;
         let replaced = state.driver.replace(waker);
         drop(state);
         drop(replaced);
@@ -94,8 +103,7 @@ impl Watchdog {
         let Some(now) = now else {
             return Liveness::Live;
         };
-        let timeout = state.probe_period.saturating_mul(STALL_PERIODS);
-        let timeout = timeout.max(STALL_TIMEOUT_MIN);
+        let timeout = state.timeout;
         match state.due {
             Some(due) if now >= due + timeout => Liveness::Stalled(now.duration_since(due)),
             Some(due) if due <= now + timeout => Liveness::Live,

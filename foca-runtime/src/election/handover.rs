@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-use crate::election::HANDOVER_DELAY;
+use crate::election::Context;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::Position;
-use crate::election::stability::Stability;
 use crate::{Addressable, MemberView};
 
 /// Maximum number of membership changes remembered during the handover delay.
@@ -24,7 +23,7 @@ pub(crate) struct Handover<I: Addressable> {
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
     /// Peers that appeared within the delay, whose election record may still be in flight.
     newcomers: VecDeque<(Instant, MemberKey)>,
-    /// No leader is reported until `HANDOVER_DELAY` after this time.
+    /// No leader is reported until the delay has passed since this time.
     restarted_at: Instant,
     /// The end of the current delay, if one is running.
     settles_at: Option<Instant>,
@@ -84,22 +83,25 @@ impl<I: Addressable> Handover<I> {
     }
 
     /// Expires the delays that have elapsed. Returns whether that can change an election's result.
-    pub(crate) fn expire(&mut self, now: Instant, stability: &Stability) -> bool {
+    pub(crate) fn expire(&mut self, context: &Context<'_, I>) -> bool {
+        let now = context.now;
+        let delay = context.handover_delay;
         let state = |this: &Self| (this.recent.len(), this.newcomers.len(), this.is_settled);
         let before = state(self);
         while let Some((at, ..)) = self.recent.front()
-            && *at + HANDOVER_DELAY <= now
+            && *at + delay <= now
         {
             self.recent.pop_front();
         }
         while let Some((at, _)) = self.newcomers.front()
-            && *at + HANDOVER_DELAY <= now
+            && *at + delay <= now
         {
             self.newcomers.pop_front();
         }
-        let settles_at = stability
+        let settles_at = context
+            .stability
             .ready_since
-            .map(|since| since.max(self.restarted_at) + HANDOVER_DELAY);
+            .map(|since| since.max(self.restarted_at) + delay);
         self.is_settled = settles_at.is_some_and(|at| at <= now);
         self.settles_at = settles_at.filter(|_| !self.is_settled);
         state(self) != before
@@ -126,9 +128,9 @@ impl<I: Addressable> Handover<I> {
     }
 
     /// Returns the time at which the next delay ends.
-    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        let recent = self.recent.front().map(|(at, ..)| *at + HANDOVER_DELAY);
-        let newcomer = self.newcomers.front().map(|(at, _)| *at + HANDOVER_DELAY);
+    pub(crate) fn poll_timeout(&self, delay: Duration) -> Option<Instant> {
+        let recent = self.recent.front().map(|(at, ..)| *at + delay);
+        let newcomer = self.newcomers.front().map(|(at, _)| *at + delay);
         [recent, newcomer, self.settles_at]
             .into_iter()
             .flatten()

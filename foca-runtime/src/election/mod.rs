@@ -26,10 +26,6 @@ pub(crate) mod stability;
 pub(crate) mod state;
 pub(crate) mod token;
 
-/// How long a candidate must be first in the line of succession before it becomes leader, so that
-/// the previous leader has time to learn of the change.
-pub(crate) const HANDOVER_DELAY: Duration = Duration::from_secs(2);
-
 /// Anti-entropy interval of an election participant, in probe periods. It is short because a lost
 /// election record can leave no leader, and repair takes ten seconds or more by default.
 pub(crate) const ANTI_ENTROPY_PERIODS: u32 = 2;
@@ -60,4 +56,7 @@ pub(crate) struct Context<'a, I> {
     pub(crate) now: Instant,
     pub(crate) members: &'a dyn MemberTable<I>,
     pub(crate) stability: &'a Stability,
+    /// How long a candidate must be first in the line of succession before it becomes leader, so
+    /// that the previous leader has time to learn of the change.
+    pub(crate) handover_delay: Duration,
 }

@@ -225,7 +225,7 @@ impl<I: Addressable> Standings<I> {
     }
 
     /// Returns whether the member at `first` has been the first candidate for all of
-    /// `HANDOVER_DELAY`, so that the previous leader has had time to stop.
+    /// the handover delay, so that the previous leader has had time to stop.
     fn is_handover_done(
         &self,
         first: Position,

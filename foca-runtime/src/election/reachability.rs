@@ -7,12 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::{replace, take};
+use std::time::Duration;
 
 use foca_core::Instant;
 use foca_meta::QueryError;
 
 use crate::Addressable;
-use crate::election::HANDOVER_DELAY;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Records, Turn};
 
@@ -27,8 +27,8 @@ pub(crate) struct ReachabilityCheck<I> {
     pending: BTreeMap<u32, I>,
     /// The number of consecutive pings that each active participant has missed, if any.
     missed: BTreeMap<MemberKey, u32>,
-    /// Peers that are reachable again, and when they count again. They may have elected another
-    /// leader meanwhile, which needs the handover delay to demote this node.
+    /// Peers that are reachable again, and since when. They count only after the handover delay,
+    /// because they may have elected another leader, which needs that long to demote this node.
     returned: VecDeque<(Instant, MemberKey)>,
     pub(crate) turn: Option<Turn>,
     /// Whether there is a new reason to doubt the quorum, and so to ping all participants.
@@ -60,7 +60,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
 
     /// Queues pings to all election participants if the quorum is in doubt. Returns whether a
     /// returned peer counts again.
-    pub(crate) fn run(&mut self, now: Instant, records: &Records<I>) -> bool {
+    pub(crate) fn run(&mut self, now: Instant, delay: Duration, records: &Records<I>) -> bool {
         if take(&mut self.is_in_doubt) {
             let pinged = self.pending.values().chain(&self.queued);
             let pinged: BTreeSet<_> = pinged.map(MemberKey::new).collect();
@@ -70,7 +70,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
                 .filter(|(addr, _)| !pinged.contains(addr));
             self.queued.extend(others.map(|(_, peer)| peer.id.clone()));
         }
-        let expired = self.returned.partition_point(|(at, _)| *at <= now);
+        let expired = self.returned.partition_point(|(at, _)| *at + delay <= now);
         self.returned.drain(..expired).count() > 0
     }
 
@@ -147,7 +147,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
     pub(crate) fn on_up(&mut self, now: Instant, addr: MemberKey, has_returned: bool) {
         self.missed.remove(&addr);
         if has_returned {
-            self.returned.push_back((now + HANDOVER_DELAY, addr));
+            self.returned.push_back((now, addr));
         }
     }
 
@@ -161,7 +161,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
         self.missed.keys().chain(returned).copied().collect()
     }
 
-    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        self.returned.front().map(|(at, _)| *at)
+    pub(crate) fn poll_timeout(&self, delay: Duration) -> Option<Instant> {
+        self.returned.front().map(|(at, _)| *at + delay)
     }
 }

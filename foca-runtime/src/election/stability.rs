@@ -1,6 +1,6 @@
 //! Tracking of how long the local membership view has been stable.
 //!
-//! A node reports a leader only after its view has been stable for `HANDOVER_DELAY`. Every node
+//! A node reports a leader only after its view has been stable for the handover delay. Every node
 //! tracks this from startup, so that its first election need not wait for the full delay.
 
 use foca_core::Instant;

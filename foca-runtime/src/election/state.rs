@@ -2,6 +2,7 @@
 
 use std::mem::take;
 use std::sync::Arc;
+use std::time::Duration;
 
 use foca_core::Instant;
 use foca_meta::QueryError;
@@ -15,7 +16,7 @@ use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::Record;
 use crate::election::stability::Stability;
 use crate::election::token::Token;
-use crate::election::{Action, Context, HANDOVER_DELAY, MemberTable};
+use crate::election::{Action, Context, MemberTable};
 use crate::view::publisher::MemberChange;
 use crate::{Addressable, GoneReason, MemberView, View};
 
@@ -249,7 +250,8 @@ impl<I: Addressable> ElectionState<I> {
         let Context {
             now,
             members,
-            stability,
+            handover_delay,
+            ..
         } = *context;
         if *members.local() != self.identity {
             self.adopt(members.local());
@@ -259,9 +261,10 @@ impl<I: Addressable> ElectionState<I> {
                 self.move_to_back(now, members, 0);
             }
         }
-        self.settle(now, stability);
+        self.settle(context);
         self.is_dirty |= self.demotions.handle_timeout(now, &self.records);
-        self.is_dirty |= self.has_quorum && self.reachability.run(now, &self.records);
+        self.is_dirty |=
+            self.has_quorum && self.reachability.run(now, handover_delay, &self.records);
         if !take(&mut self.is_dirty) {
             return;
         }
@@ -277,7 +280,7 @@ impl<I: Addressable> ElectionState<I> {
         if must_yield || is_blocking || self.records.is_demoted(own) {
             // A demotion ends only when the rank changes, even if we are last already.
             self.move_to_back(now, members, own.rank);
-            self.settle(now, stability);
+            self.settle(context);
         }
         self.must_publish = self.published.as_ref() != Some(&self.records.own);
         let rank = self.records.own_position.rank;
@@ -337,8 +340,8 @@ impl<I: Addressable> ElectionState<I> {
     }
 
     /// Expires the handover delays that have elapsed.
-    fn settle(&mut self, now: Instant, stability: &Stability) {
-        self.has_changed |= self.handover.expire(now, stability);
+    fn settle(&mut self, context: &Context<'_, I>) {
+        self.has_changed |= self.handover.expire(context);
         self.is_newcomer &= !self.handover.is_settled();
     }
 
@@ -401,7 +404,7 @@ impl<I: Addressable> ElectionState<I> {
 
     pub(crate) fn step_down(&mut self, context: &Context<'_, I>) {
         self.move_to_back(context.now, context.members, 0);
-        self.stays_last_until = context.now + HANDOVER_DELAY;
+        self.stays_last_until = context.now + context.handover_delay;
     }
 
     /// Raises the fencing token after a store has rejected it. This covers stores that do not
@@ -447,12 +450,16 @@ impl<I: Addressable> ElectionState<I> {
     }
 
     /// Returns the time at which the next handover delay ends or a deferred demotion is due.
-    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+    pub(crate) fn poll_timeout(&self, handover_delay: Duration) -> Option<Instant> {
         let deferred = self.demotions.poll_timeout();
-        let returned = self.reachability.poll_timeout();
-        [deferred, returned, self.handover.poll_timeout()]
-            .into_iter()
-            .flatten()
-            .min()
+        let returned = self.reachability.poll_timeout(handover_delay);
+        [
+            deferred,
+            returned,
+            self.handover.poll_timeout(handover_delay),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 }

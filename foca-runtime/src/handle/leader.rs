@@ -28,8 +28,9 @@ pub struct Leadership {
 
 /// A leader election among a subset of the members. Created by [`Handle::election`].
 ///
-/// The longest-running candidate leads, once it has been first in line for two seconds. A member
-/// that joins, steps down, or returns after being declared down goes to the back of the line.
+/// The longest-running candidate leads, once it has been first in line for the handover delay: two
+/// seconds, or 0.35 with `Config::fast`. A member that joins, steps down, or returns after being
+/// declared down goes to the back of the line.
 ///
 /// This is not consensus. During a partition or after a stall, two members can both believe that
 /// they lead, so the store must fence writes with the [`Leadership`] token.
@@ -127,9 +128,9 @@ where
     /// Reports that the external store rejected a write because it has seen the fencing token
     /// `stored_token`.
     ///
-    /// This node pauses its leadership for two seconds to learn whether another member has taken
-    /// over. If none has, it leads again with a greater token. A `stored_token` below the current
-    /// token is stale and is ignored.
+    /// This node pauses its leadership for the handover delay to learn whether another member has
+    /// taken over. If none has, it leads again with a greater token. A `stored_token` below the
+    /// current token is stale and is ignored.
     pub fn rejected(&self, stored_token: u64) {
         self.node
             .elect(|election, context| election.on_rejected(context.now, stored_token));
@@ -297,11 +298,12 @@ mod tests {
 
     use super::*;
     use crate::driver::shared::Shared;
-    use crate::election::HANDOVER_DELAY;
     use crate::election::handover::RECENT_CHANGES_MAX;
     use crate::engine::Engine;
     use crate::node::Node;
     use crate::{NodeConfig, NodeId, PostcardCodec};
+
+    const HANDOVER_DELAY: Duration = Duration::from_secs(2);
 
     #[test]
     fn too_many_changes_are_counted_and_delay_leading_if_they_are_ahead() {

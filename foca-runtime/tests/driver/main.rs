@@ -9,6 +9,7 @@ mod departed;
 mod election;
 mod election_progress;
 mod events;
+mod fast_preset;
 mod flush;
 mod getters;
 mod graceful_leave;

@@ -41,7 +41,7 @@ pub use identity::Id;
 pub use mutation::{CheckedFoca, Mutate, Mutation, unmutated};
 pub use plan::{CROWD_TIMES, NODES_MAX, NODES_MIN, Plan, Selection};
 pub use run::{Outcome, check, check_mutated, run};
-pub use shrink::{Shrunk, shrink};
+pub use shrink::{Shrunk, shrink, shrink_with};
 pub use time_limits::{departs_within, heals_within, settles_within};
 pub use trace::{Ledger, Process};
 

@@ -63,15 +63,28 @@ impl Plan {
     /// [`Feature::Crowds`].
     #[must_use]
     pub fn new(seed: u64, nodes_max: u16, selection: &Selection) -> Self {
-        Self::with_config(seed, nodes_max, selection, None)
+        Self::with_preset(seed, nodes_max, selection, None)
     }
 
-    /// Like [`Plan::new`], but uses `config`, if given, instead of a random configuration.
+    /// Like [`Plan::new`], but varies `preset`, if given, instead of a random preset.
+    #[must_use]
+    pub fn with_preset(
+        seed: u64,
+        nodes_max: u16,
+        selection: &Selection,
+        preset: Option<Config>,
+    ) -> Self {
+        Self::with_config(seed, nodes_max, selection, |rng, nodes, features| {
+            settings::draw_config(rng, nodes, features, preset)
+        })
+    }
+
+    /// Like [`Plan::new`], but gets the configuration from `draw_config`.
     pub(crate) fn with_config(
         seed: u64,
         nodes_max: u16,
         selection: &Selection,
-        config: Option<Config>,
+        draw_config: impl FnOnce(&mut Dice, u16, &BTreeSet<Feature>) -> Config,
     ) -> Self {
         let mut rng = Dice::new(seed ^ DOMAIN);
         let features = draw_features(&mut rng);
@@ -90,8 +103,7 @@ impl Plan {
             .filter(|feature| on(*feature))
             .collect();
         let mut settings_rng = Dice::new(rng.below(u64::MAX));
-        let config =
-            config.unwrap_or_else(|| settings::draw_config(&mut settings_rng, nodes, &features));
+        let config = draw_config(&mut settings_rng, nodes, &features);
         let mut link_rng = Dice::new(rng.below(u64::MAX));
         let link = settings::draw_link(&mut link_rng, config.probe_period, &features);
         // Some cross-region acks arrive after the probe timeout.

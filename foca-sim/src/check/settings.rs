@@ -11,15 +11,21 @@ use super::feature::Feature;
 use crate::{Bursts, Link};
 use foca_sim_network::random::Dice;
 
-/// Generates a random configuration. Always consumes the same number of random values, so that
-/// disabling one feature does not affect the others.
-pub(crate) fn draw_config(rng: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -> Config {
-    let preset = match rng.below(8) {
+/// Generates a random configuration, based on `preset` if given. Always consumes the same number of
+/// random values, so that disabling one feature does not affect the others.
+pub(crate) fn draw_config(
+    rng: &mut Dice,
+    nodes: u16,
+    on: &BTreeSet<Feature>,
+    preset: Option<Config>,
+) -> Config {
+    let drawn = match rng.below(8) {
         0..3 => Config::local(),
         3..6 => Config::lan(),
         6 => Config::wan(),
         _ => Config::simple(),
     };
+    let preset = preset.unwrap_or(drawn);
     let migrates = on.contains(&Feature::Migration);
     let preset = if on.contains(&Feature::Foca2) || migrates {
         preset.foca2()
@@ -59,7 +65,8 @@ pub(crate) fn draw_config(rng: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) ->
             settings.broadcasts_max = 1 + (draws[12] % 20) as usize;
         }
         if on.contains(&Feature::Forgetful) {
-            settings.forget_after = Some(settings.probe_period * (20 + (draws[13] % 60) as u32));
+            let periods = settings.probe_period * (20 + (draws[13] % 60) as u32);
+            settings.forget_after = Some(settings.pause_tolerance + periods);
         }
     });
     config.expect("generated settings are valid")

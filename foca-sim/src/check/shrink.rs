@@ -37,7 +37,18 @@ pub fn shrink(
     progress: &mut dyn FnMut(u32, &Plan),
 ) -> Option<Shrunk> {
     let plan_of = |selection: &Selection| Plan::new(seed, nodes_max, selection);
-    let (selection, violation, runs) = minimize(selection, &plan_of, &mut |runs, plan| {
+    shrink_with(&plan_of, selection, rule, mutate, progress)
+}
+
+/// Like [`shrink`], but for the plans that `plan_of` generates.
+pub fn shrink_with(
+    plan_of: &dyn Fn(&Selection) -> Plan,
+    selection: &Selection,
+    rule: Rule,
+    mutate: &Mutate,
+    progress: &mut dyn FnMut(u32, &Plan),
+) -> Option<Shrunk> {
+    let (selection, violation, runs) = minimize(selection, plan_of, &mut |runs, plan| {
         progress(runs, plan);
         let outcome = if rule == Rule::Replay {
             check_mutated(plan, mutate)

@@ -27,6 +27,7 @@ pub fn heals_within(config: &Config, nodes: u16) -> Duration {
         + every(config.periodic_announce) * 4
         + config.lonely_retry_max * 2
         + detects_within(config, nodes + UNKNOWN_PEERS)
+        + config.pause_tolerance
         + anti_entropy * 16
 }
 

@@ -8,9 +8,10 @@ use std::process::ExitCode;
 use std::str::FromStr;
 use std::time::Duration;
 
+use foca_core::Config;
 use foca_sim::check::{
-    Feature, NODES_MAX, Outcome as ProtocolOutcome, Plan, Rule, Selection, Shrunk, check, shrink,
-    unmutated,
+    Feature, NODES_MAX, Outcome as ProtocolOutcome, Plan, Rule, Selection, Shrunk, check,
+    shrink_with, unmutated,
 };
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
@@ -30,6 +31,9 @@ pub(crate) struct Args {
     /// metadata load never end
     #[arg(long, requires = "runtime")]
     liveness: bool,
+    /// Use the `fast` preset in every run
+    #[arg(long)]
+    fast: bool,
     /// Number of seeds to run
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: u64,
@@ -151,12 +155,14 @@ impl Args {
     }
 
     fn plan(&self, seed: u64, selection: &Selection) -> Plan {
+        let preset = self.fast.then(Config::fast);
         if self.liveness {
-            foca_sim::check::runtime::liveness::plan(seed, self.nodes_max(), selection)
+            foca_sim::check::runtime::liveness::plan(seed, self.nodes_max(), selection, preset)
         } else if self.runtime {
-            foca_sim::check::runtime::plan(seed, self.nodes_max(), selection)
+            let config = preset.unwrap_or_else(Config::lan);
+            foca_sim::check::runtime::plan_with(config, seed, self.nodes_max(), selection)
         } else {
-            Plan::new(seed, self.nodes_max(), selection)
+            Plan::with_preset(seed, self.nodes_max(), selection, preset)
         }
     }
 
@@ -274,9 +280,8 @@ impl Args {
             .collect();
         for rule in rules.into_iter().filter(|_| !self.no_shrink) {
             let spinner = ProgressBar::new_spinner();
-            let shrunk = shrink(
-                seed,
-                self.nodes_max(),
+            let shrunk = shrink_with(
+                &|selection| self.plan(seed, selection),
                 selection,
                 rule,
                 &unmutated,
@@ -321,6 +326,9 @@ impl Args {
         }
         if self.liveness {
             command += " --liveness";
+        }
+        if self.fast {
+            command += " --fast";
         }
         if let Some(nodes_max) = self.nodes_max {
             command += &format!(" --nodes-max {nodes_max}");
@@ -488,7 +496,7 @@ mod tests {
 
     #[test]
     fn replay_command_parses_to_the_same_plan() {
-        let given = parsed("foca-sim check --seed 7 --nodes-max 90");
+        let given = parsed("foca-sim check --seed 7 --nodes-max 90 --fast");
         let shorter = |keep: Option<&[(usize, u32)]>| Selection {
             nodes: Some(5),
             without: BTreeSet::from([Feature::ALL[0].0, Feature::ALL[3].0]),
@@ -499,6 +507,7 @@ mod tests {
             let read = parsed(&given.replay(7, 5, &wanted));
             assert_eq!((read.seed, read.nodes_max), (Some(7), Some(90)));
             assert_eq!(selection(&read), wanted);
+            assert_eq!(read.plan(7, &wanted).config.probe_period.as_millis(), 100);
         }
     }
 }

@@ -23,7 +23,7 @@ pub(crate) struct Args {
     /// Packet loss in percent
     #[arg(long, default_value_t = 0.0, allow_negative_numbers = true, value_parser = percent)]
     loss: f64,
-    /// Configuration preset: lan, wan, local or simple
+    /// Configuration preset: lan, fast, wan, local or simple
     #[arg(long, default_value = "lan")]
     preset: String,
     /// Override a scenario key or protocol setting, as in `run`

@@ -3,6 +3,7 @@
 use foca_core::Config;
 
 use super::error::ScenarioError;
+use super::fast_preset::{self, PRESET};
 use super::schema::Scenario;
 use super::settings::{config_of, is_setting};
 use super::validate::validate;
@@ -14,7 +15,9 @@ impl Scenario {
     ///
     /// Fails on invalid TOML, unknown keys or invalid values.
     pub fn from_toml(text: &str) -> Result<Self, ScenarioError> {
-        let scenario: Self = toml::from_str(text).map_err(|error| {
+        let replaced = fast_preset::replace_in(text);
+        let text = replaced.as_deref().unwrap_or(text);
+        let mut scenario: Self = toml::from_str(text).map_err(|error| {
             let place = error.span().and_then(|span| text.get(span.start..));
             let hint = match place.and_then(|rest| rest.chars().next()) {
                 Some('\u{a0}') => "\nfound a non-breaking space; replace it with a regular space",
@@ -22,6 +25,9 @@ impl Scenario {
             };
             ScenarioError::Syntax(plain(error.to_string().trim_end()) + hint)
         })?;
+        if replaced.is_some() {
+            fast_preset::select(&mut scenario.settings);
+        }
         scenario.validate()?;
         Ok(scenario)
     }
@@ -108,6 +114,12 @@ impl Scenario {
 }
 
 fn set(root: &mut toml::Value, key: &str, value: toml::Value) -> Result<(), ScenarioError> {
+    let value = match root.get_mut("settings") {
+        Some(toml::Value::Table(settings)) if key == PRESET => {
+            fast_preset::on_change(settings, value)
+        }
+        Some(_) | None => value,
+    };
     let top = key.split('.').next().unwrap_or(key);
     let is_field = FIELDS.contains(&top);
     let path = if !is_field && is_setting(top) {
@@ -169,6 +181,7 @@ fn plain(message: &str) -> String {
         ("expected u64", "expected a non-negative integer"),
         ("expected u32", "expected a non-negative integer"),
         ("expected u8", "expected a non-negative integer up to 255"),
+        ("one of `lan`, ", "one of `lan`, `fast`, "),
         ("expected f64", "expected a number"),
         ("expected struct BurstsSpec", "expected a table of bursts"),
         (

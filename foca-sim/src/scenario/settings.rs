@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 
 use super::duration::Span;
 use super::error::ScenarioError;
+use super::fast_preset::{self, PRESET};
 use super::schema::{Preset, Scenario, WireKind};
 
 /// Builds the members' protocol configuration from a scenario's preset and settings.
@@ -13,7 +14,12 @@ use super::schema::{Preset, Scenario, WireKind};
 ///
 /// Fails if a setting is unknown, invalid or inconsistent with another.
 pub fn config_of(scenario: &Scenario) -> Result<Config, ScenarioError> {
+    let mut changes = scenario.settings.clone();
     let preset = match scenario.preset {
+        Preset::Lan if fast_preset::is_selected(&changes) => {
+            changes.remove(PRESET);
+            Config::fast()
+        }
         Preset::Lan => Config::lan(),
         Preset::Wan => Config::wan(),
         Preset::Local => Config::local(),
@@ -23,7 +29,7 @@ pub fn config_of(scenario: &Scenario) -> Result<Config, ScenarioError> {
         WireKind::Native => preset,
         WireKind::Foca2 => preset.foca2(),
     };
-    let settings = change(preset.into(), &scenario.settings)?;
+    let settings = change(preset.into(), &changes)?;
     Config::new(settings).map_err(|error| ScenarioError::Setting(format!("settings: {error}")))
 }
 
@@ -161,6 +167,19 @@ mod tests {
             settings,
             ..Scenario::default()
         })
+    }
+
+    #[test]
+    fn fast_preset_is_selected_in_files_and_overrides() {
+        let file = Scenario::from_toml("preset = 'fast'\n[settings]\nindirect_probes = 2").unwrap();
+        let with_two_relays =
+            |config: Config| config.with(|settings| settings.indirect_probes = 2).ok();
+        assert_eq!(file.config().ok(), with_two_relays(Config::fast()));
+        let lan = file.with_changes(&["preset=lan"]).unwrap();
+        assert_eq!(lan.config().ok(), with_two_relays(Config::lan()));
+        assert_eq!(lan.with_changes(&["preset=fast"]).unwrap(), file);
+        let error = lan.with_changes(&["preset=moon"]).unwrap_err().to_string();
+        assert!(error.contains("`lan`, `fast`, `wan`"), "{error}");
     }
 
     #[test]

@@ -105,7 +105,7 @@ impl<'a> Cluster<'a> {
             padding: [0, 0, 200, 3_000][rng.below(4) as usize],
             load: Load::default(),
             resets_clocks: false,
-            pause_tolerance,
+            pause_tolerance: pause_tolerance.max(plan.config.pause_tolerance),
             rng,
             election_api,
             processes: BTreeMap::new(),

@@ -92,7 +92,9 @@ pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
     plan_with(Config::lan(), seed, nodes_max, selection)
 }
 
-fn plan_with(config: Config, seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
+/// Like [`plan`], but uses `config`.
+#[must_use]
+pub fn plan_with(config: Config, seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
     let delay_max = config.probe_period * DELAY_PERIODS_MAX;
     let is_reliable = seed.is_multiple_of(4);
     let unsupported = Feature::ALL
@@ -102,7 +104,7 @@ fn plan_with(config: Config, seed: u64, nodes_max: u16, selection: &Selection) -
         .filter(|feature| is_reliable || !UNRELIABLE.contains(feature));
     let mut selection = selection.clone();
     selection.without.extend(unsupported);
-    let mut plan = Plan::with_config(seed, nodes_max, &selection, Some(config));
+    let mut plan = Plan::with_config(seed, nodes_max, &selection, |_, _, _| config);
     if plan.has(Feature::Reordering) {
         plan.link.reordered_by = delay_max * (1 + Dice::new(seed).below(100) as u32) / 100;
     }
@@ -140,7 +142,9 @@ pub fn shrink(
     shrink_with(&plan_of, check, selection, invariant)
 }
 
-fn shrink_with(
+/// Like [`shrink`], but for the plans that `plan_of` generates and `check` runs.
+#[must_use]
+pub fn shrink_with(
     plan_of: &dyn Fn(&Selection) -> Plan,
     check: fn(&Plan) -> Outcome,
     selection: &Selection,

@@ -65,6 +65,8 @@ impl Staleness {
                 let since = version.map_or(Some(&owner.started), |version| {
                     owner.replaced_at.get(version)
                 });
+                // A graceful leave flushes only the changes that were made before it.
+                let since = since.filter(|_| owner.leaving.is_none());
                 if since.is_some_and(|since| now > self.listed_since.max(*since) + *limit) {
                     stale = Some((*observer, *host, version, owner.replaced_at.len(), *limit));
                 }

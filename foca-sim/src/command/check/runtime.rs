@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use foca_sim::check::Selection;
-use foca_sim::check::runtime::{Invariant, Outcome, check, liveness, shrink};
+use foca_sim::check::runtime::{Invariant, Outcome, check, liveness, shrink_with};
+use foca_sim::check::{Plan, Selection};
 use serde_json::json;
 
 use super::{Args, SeedOutcome, counted, describe, exit_code};
@@ -21,13 +21,16 @@ impl SeedOutcome for Outcome {
 }
 
 impl Args {
-    pub(super) fn check_runtime(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
-        let check = if self.liveness {
+    fn runtime_check(&self) -> fn(&Plan) -> Outcome {
+        if self.liveness {
             liveness::check
         } else {
             check
-        };
-        let results = self.run_seeds(seeds, selection, check);
+        }
+    }
+
+    pub(super) fn check_runtime(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
+        let results = self.run_seeds(seeds, selection, self.runtime_check());
         for (seed, outcome) in &results {
             if self.json {
                 println!("{}", self.runtime_json(*seed, selection, outcome));
@@ -51,14 +54,11 @@ impl Args {
             println!("{violation}");
         }
         println!("reproduce: {}", self.replay(seed, plan.nodes, selection));
-        let shrink = if self.liveness {
-            liveness::shrink
-        } else {
-            shrink
-        };
+        let plan_of = |selection: &Selection| self.plan(seed, selection);
         for violation in outcome.violations.iter().filter(|_| !self.no_shrink) {
             let invariant = violation.invariant;
-            let Some((shorter, violation)) = shrink(seed, self.nodes_max(), selection, invariant)
+            let Some((shorter, violation)) =
+                shrink_with(&plan_of, self.runtime_check(), selection, invariant)
             else {
                 println!(
                     "{invariant}: not reproduced in a second run; the run is nondeterministic"

@@ -17,7 +17,7 @@ use super::cluster::ElectionApi;
 use super::load::Load;
 use super::run::Run;
 use super::staleness::Staleness;
-use super::{Invariant, Outcome, Violation, check_with, plan_with, shrink_with};
+use super::{Outcome, check_with, plan_with};
 use crate::check::{Feature, Plan, Selection};
 
 /// The presets to draw from. `simple` is missing because it does not heal partitions.
@@ -38,12 +38,12 @@ fn draw<T: Copy>(rng: &mut Dice, choices: &[T]) -> T {
     choices[rng.below(choices.len() as u64) as usize]
 }
 
-/// Generates the plan for `seed`, with a random preset. Every fourth seed has neither network
-/// faults nor pauses before its drills.
+/// Generates the plan for `seed`, with `preset` or a random one. Every fourth seed has neither
+/// network faults nor pauses before its drills.
 #[must_use]
-pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
+pub fn plan(seed: u64, nodes_max: u16, selection: &Selection, preset: Option<Config>) -> Plan {
     let mut rng = Dice::new(seed).aside(u64::MAX - 1);
-    let config = draw(&mut rng, PRESETS)();
+    let config = preset.unwrap_or_else(draw(&mut rng, PRESETS));
     let mut selection = selection.clone();
     // A large cluster under load costs as much as twenty small ones.
     if rng.below(3) > 0 {
@@ -63,19 +63,6 @@ pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
 #[must_use]
 pub fn check(plan: &Plan) -> Outcome {
     check_with(plan, execute)
-}
-
-/// Searches for a smaller plan that still violates `invariant`. Returns `None` if the original plan
-/// does not violate it.
-#[must_use]
-pub fn shrink(
-    seed: u64,
-    nodes_max: u16,
-    selection: &Selection,
-    invariant: Invariant,
-) -> Option<(Selection, Violation)> {
-    let plan_of = |selection: &Selection| plan(seed, nodes_max, selection);
-    shrink_with(&plan_of, check, selection, invariant)
 }
 
 fn execute(run: &mut Run<'_>) {
@@ -100,7 +87,8 @@ fn configure(run: &mut Run<'_>, rng: &mut Dice) {
     let majority = usize::from(cluster.plan.nodes) / 2 + 1;
     let quorum = draw(rng, &[1, majority, majority, majority]);
     cluster.election_api = ElectionApi::Election { quorum };
-    cluster.pause_tolerance = Duration::from_secs(draw(rng, PAUSE_TOLERANCES));
+    let tolerance = Duration::from_secs(draw(rng, PAUSE_TOLERANCES));
+    cluster.pause_tolerance = tolerance.max(cluster.plan.config.pause_tolerance);
     cluster.padding = draw(rng, &[0, 200]);
     cluster.resets_clocks = true;
     if cluster.plan.has(Feature::Broadcasts) {

@@ -43,11 +43,12 @@ pub(super) fn stall(run: &mut Run<'_>) {
     run.faults.heal(&mut run.cluster, FAULT);
 }
 
-/// Pauses a member for up to a second beyond the pause tolerance, and checks that no member is declared down.
+/// Pauses a member for up to a probe period beyond the pause tolerance, and checks that no member
+/// is declared down.
 pub(super) fn tolerated_pause(run: &mut Run<'_>) {
     let host = run.random_host();
     let addr = run.cluster.addr(host);
-    let pause = run.random_time(run.cluster.pause_tolerance + SECOND);
+    let pause = run.random_time(run.cluster.pause_tolerance + run.cluster.plan.config.probe_period);
     let mark = run.cluster.declared_down.len();
     run.workload.is_reliable = false;
     let cluster = &mut run.cluster;

@@ -1,0 +1,99 @@
+//! The durations of the runtime that follow `Config::fast`, and only that preset.
+
+use std::time::Duration;
+
+use foca_runtime::{Config, Event, Liveness};
+
+use crate::mock_io::MockMember;
+use crate::sim::{Member, Net};
+
+const SECOND: Duration = Duration::from_secs(1);
+const STEP: Duration = Duration::from_millis(50);
+
+/// Returns `lan` with the probe period and pause tolerance of `fast`.
+fn tuned_lan() -> Config {
+    let config = Config::lan().with_probe_period(SECOND / 10);
+    let config = config.and_then(|config| config.with(|new| new.pause_tolerance = 3 * SECOND));
+    config.expect("valid")
+}
+
+/// Starts three candidates, of which the first leads.
+fn start(net: &Net, config: &Config) -> Vec<Member> {
+    let start = |n| {
+        let member = net.start(n, 1_000 + u64::from(n), |node| {
+            let node = node.config(config.clone()).seeds([Net::addr(0)]);
+            node.tags([("role", "worker")])
+        });
+        assert!(!leads(&member));
+        member
+    };
+    let mut members = Vec::from_iter((0..3).map(start));
+    run(net, &mut members, 5 * SECOND);
+    assert!(leads(&members[0]));
+    members
+}
+
+fn run(net: &Net, members: &mut [Member], time: Duration) {
+    net.run(&mut Vec::from_iter(members), time);
+}
+
+fn leads(member: &Member) -> bool {
+    let election = member.handle.election(|_| true).quorum(2);
+    election.leadership().is_some()
+}
+
+#[test]
+fn successor_leads_after_the_handover_delay_of_the_preset() {
+    for (config, expected) in [(Config::fast(), 350..=600), (tuned_lan(), 2_000..=2_250)] {
+        let net = Net::new();
+        let mut members = start(&net, &config);
+        members[0].handle.leave();
+        let steps = (1..100).find(|_| {
+            run(&net, &mut members, STEP);
+            leads(&members[1])
+        });
+        let time = STEP * steps.expect("a successor");
+        assert!(expected.contains(&time.as_millis()), "{time:?}");
+    }
+}
+
+#[test]
+fn leader_keeps_its_rank_through_a_tolerated_pause_of_its_quorum() {
+    for (config, keeps_rank) in [(Config::fast(), true), (tuned_lan(), false)] {
+        let net = Net::new();
+        let mut members = start(&net, &config);
+        run(&net, &mut members[..1], 2 * SECOND);
+        run(&net, &mut members, 3 * SECOND);
+        assert_eq!(leads(&members[0]), keeps_rank);
+    }
+}
+
+#[test]
+fn tolerated_pause_is_no_stall() {
+    for (config, seconds) in [(Config::fast(), 5), (tuned_lan(), 2)] {
+        let timeout = SECOND * seconds;
+        let member = MockMember::new(&Net::new(), config, &[]);
+        member.stall(&mut [], timeout - STEP);
+        assert_eq!(member.handle.liveness(), Liveness::Live);
+        member.stall(&mut [], STEP);
+        assert_eq!(member.handle.liveness(), Liveness::Stalled(timeout));
+    }
+}
+
+#[test]
+fn switching_between_lan_and_fast_declares_no_member_down() {
+    let net = Net::new();
+    let mut members = start(&net, &Config::lan());
+    net.lose_every(10);
+    for config in [Config::fast(), Config::lan()] {
+        for n in 0..members.len() {
+            members[n].handle.set_config(config.clone()).expect("valid");
+            run(&net, &mut members, 10 * SECOND);
+        }
+    }
+    let mut events = members.iter().flat_map(Member::events);
+    assert_eq!(
+        events.find(|event| matches!(event, Event::MemberDown(_))),
+        None
+    );
+}
