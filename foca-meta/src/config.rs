@@ -68,7 +68,8 @@ pub struct MetaSettings {
     /// Maximum total size of the stored metadata and events, in bytes. Defaults to 67,108,864 (64
     /// MiB).
     ///
-    /// Beyond that, new metadata is rejected and counted in `values_refused`.
+    /// Beyond that, new metadata is rejected and counted in `values_refused`. Recent patches and
+    /// partly sent values can each take a sixteenth more (`patches_evicted`).
     pub values_bytes_max: usize,
     /// How long to hold back an event so that earlier ones can arrive, which gives all members the
     /// same delivery order. Defaults to zero: events are delivered on arrival.

@@ -15,6 +15,7 @@ mod flush;
 mod gossip;
 mod meta;
 mod outbox;
+mod patch;
 mod path_mtu;
 mod query;
 mod stats;

@@ -6,6 +6,7 @@
 use alloc::collections::VecDeque;
 
 use crate::store::key::Key;
+use crate::wire::entry::Want;
 use foca_base::range_sums::Range;
 
 /// Maximum number of queued messages. Further ones are dropped and counted in `answers_limited`.
@@ -31,22 +32,14 @@ pub(crate) enum Message {
     Announce(Key),
     /// The stored version of a metadata value or event, sent during anti-entropy.
     Have(Key),
-    /// A request for a metadata value or event, starting at byte `offset`.
-    Want { key: Key, offset: usize },
-    /// The bytes of a metadata value or event.
-    Send(Transfer),
+    /// A request for a metadata value or event.
+    Want(Want),
+    /// The response to such a request, in at most this many datagrams.
+    Send(Want, u8),
     /// An outgoing query, with the milliseconds left until it times out.
     Query { number: u32, millis: u32 },
     /// The response to the peer's query with this number.
     Response(u32),
-}
-
-/// The bytes of a metadata value or event from `offset` on, in at most `datagrams` datagrams.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Transfer {
-    pub(crate) key: Key,
-    pub(crate) offset: usize,
-    pub(crate) datagrams: u8,
 }
 
 /// Maximum number of datagrams sent per request for a metadata value that spans several datagrams.
@@ -63,20 +56,20 @@ pub(crate) const fn datagrams_from(offset: usize) -> u8 {
 }
 
 impl Message {
-    /// Creates the response to a request for a metadata value or event from byte `offset` on.
-    pub(crate) const fn send(key: Key, offset: usize) -> Self {
-        Self::Send(Transfer {
-            key,
-            offset,
-            datagrams: datagrams_from(offset),
-        })
-    }
-
     /// Returns whether the message responds to a peer's request. Such messages are rate limited.
     pub(crate) const fn is_response(self) -> bool {
         matches!(
             self,
-            Self::Describe(_) | Self::Have(_) | Self::Send(_) | Self::Response(_)
+            Self::Describe(_) | Self::Have(_) | Self::Send(..) | Self::Response(_)
+        )
+    }
+
+    /// Returns whether the message is a request for an item or may cause one, so that the peer has
+    /// to know that this node supports patches.
+    pub(crate) const fn needs_mark(self) -> bool {
+        matches!(
+            self,
+            Self::Announce(_) | Self::Have(_) | Self::Describe(_) | Self::Want(_)
         )
     }
 
@@ -97,6 +90,8 @@ pub(crate) struct Peer<I> {
     pub(crate) echo: u32,
     /// The number of bytes that may still be sent to the peer; `usize::MAX` for no limit.
     pub(crate) room: usize,
+    /// Whether the peer is known to support patches. Others may reject a datagram that has one.
+    pub(crate) supports_patches: bool,
 }
 
 impl<I> Peer<I> {
@@ -112,6 +107,7 @@ impl<I> Peer<I> {
             id,
             echo: 0,
             room: usize::MAX,
+            supports_patches: false,
         }
     }
 }

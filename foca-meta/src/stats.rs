@@ -51,5 +51,12 @@ foca_core::counters! {
         pub mtu_black_holes: u64,
         /// Local metadata changes that the rate limit delayed for more than five seconds.
         pub changes_delayed: u64,
+        /// Metadata versions that arrived as a patch.
+        pub patches_applied: u64,
+        /// Patches that did not produce the stated version, so that the whole value was requested.
+        pub patches_rejected: u64,
+        /// Patches and partly sent values that were forgotten early, because either exceeded a
+        /// sixteenth of `values_bytes_max`.
+        pub patches_evicted: u64,
     }
 }

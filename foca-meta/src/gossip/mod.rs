@@ -14,16 +14,17 @@ use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::gossip::anti_entropy::AntiEntropy;
-use crate::gossip::pull::{Pulls, Request};
+use crate::gossip::pull::Pulls;
 use crate::gossip::push::Gossip;
 use crate::outbox::{Message, Outbox, Peer};
+use crate::patch::Patches;
 use crate::stats::MetaStats;
 use crate::store::key::{Key, is_event};
 use crate::store::{Item, Store};
-use crate::wire::entry::Version;
+use crate::wire::entry::{Content, Version, Want};
 
 /// This node's copy of all items, and the three protocols that keep it up to date.
-pub(crate) struct Replica<I> {
+pub(crate) struct Replica<I: Identity> {
     /// The node's identity as most recently read from `Foca`, kept to detect a change.
     pub(crate) local_id: I,
     /// The key under which this node's metadata is stored.
@@ -31,6 +32,7 @@ pub(crate) struct Replica<I> {
     /// The stored items that this node published, and when a peer first acknowledged each.
     pub(crate) local_items: BTreeMap<Key, Option<Instant>>,
     pub(crate) store: Store<I>,
+    pub(crate) patches: Patches<I>,
     pub(crate) gossip: Gossip,
     pub(crate) pulls: Pulls<I>,
     pub(crate) anti_entropy: AntiEntropy,
@@ -44,6 +46,7 @@ impl<I: Identity> Replica<I> {
             local_id: id.clone(),
             local_key: store.hashes.member_key(codec, id.addr()),
             local_items: BTreeMap::new(),
+            patches: Patches::new(store.bytes_max),
             store,
             gossip: Gossip::new(),
             pulls: Pulls::new(),
@@ -99,8 +102,49 @@ impl<I: Identity> Replica<I> {
             self.stats.values_refused += 1;
             return false;
         }
-        self.pulls.add_announced(key, from, is_gossip);
+        self.pulls
+            .add_announced(key, version.version, from, is_gossip);
         false
+    }
+
+    /// Returns whether the store has room for a value of `len` bytes. If not, gives up fetching it.
+    pub(crate) fn admit(&mut self, key: Key, len: usize) -> bool {
+        let has_room = self.store.make_room(key, len);
+        if !has_room {
+            self.pulls.remove(key);
+            self.stats.values_refused += 1;
+        }
+        has_room
+    }
+
+    /// Returns the version of a value that `from` has sent. If that is a patch that does not apply,
+    /// requests the whole value instead.
+    pub(crate) fn decode(
+        &mut self,
+        key: Key,
+        content: Content<I>,
+        from: &Peer<I>,
+        is_gossip: bool,
+    ) -> Option<Item<I>> {
+        let supports_patches = content.base.is_some();
+        let item = match content.base {
+            None | Some(0) => self
+                .store
+                .item(key, content.owner, content.version, content.bytes),
+            Some(base) => {
+                let Some(item) = self.patches.apply(key, base, &content, &self.store) else {
+                    self.stats.patches_rejected += 1;
+                    self.pulls.add_announced(key, 0, from, is_gossip);
+                    return None;
+                };
+                self.stats.patches_applied += 1;
+                item
+            }
+        };
+        self.admit(key, item.bytes.len()).then_some(Item {
+            supports_patches,
+            ..item
+        })
     }
 
     /// Compares a peer's digest of a range with ours. Returns whether they differ.
@@ -124,6 +168,7 @@ impl<I: Identity> Replica<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
+        self.patches.expire(now);
         let (store, random) = (&mut self.store, &mut self.random);
         if self.anti_entropy.due <= now {
             if foca.status() != Status::Joined {
@@ -162,12 +207,29 @@ impl<I: Identity> Replica<I> {
     ) {
         // Most responses arrive well within the probe timeout.
         let timeout = foca.config().probe_rtt / 4;
-        while let Some(Request { key, offset, to }) = self.pulls.next_request(now, timeout) {
-            match to.or_else(|| foca.draw_extended().map(Peer::unsolicited)) {
-                Some(to) => outbox.push(&to, Message::Want { key, offset }),
-                None => self.pulls.postpone(key, now + timeout),
-            }
+        while let Some(request) = self.pulls.next_request(now, timeout) {
+            let (key, offset) = (request.key, request.offset);
+            let Some(to) = request.to.or_else(|| self.draw_peer(foca)) else {
+                self.pulls.postpone(key, now + timeout);
+                continue;
+            };
+            let stored = self.store.any(key).map(|item| item.version);
+            let base = stored.filter(|base| to.supports_patches && *base < request.announced);
+            let base = base.unwrap_or(0);
+            outbox.push(&to, Message::Want(Want { key, offset, base }));
         }
+    }
+
+    fn draw_peer<C: Codec<I>, B: Broadcasts<I>>(
+        &self,
+        foca: &mut Foca<I, C, B>,
+    ) -> Option<Peer<I>> {
+        let mut peer = Peer::unsolicited(foca.draw_extended()?);
+        let key = self.store.hashes.member_key(foca.codec(), peer.id.addr());
+        let value = self.store.get(key);
+        peer.supports_patches =
+            value.is_some_and(|item| item.supports_patches && item.owner == peer.id);
+        Some(peer)
     }
 
     pub(crate) fn due(&self) -> Instant {

@@ -2,7 +2,6 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
@@ -11,7 +10,7 @@ use foca_core::Instant;
 
 use crate::outbox::{Peer, datagrams_from};
 use crate::store::key::Key;
-use crate::wire::entry::Fragment;
+use crate::wire::entry::{Content, Fragment};
 
 /// Maximum number of missing metadata values and events that are tracked for fetching. A later
 /// anti-entropy round finds the rest.
@@ -59,6 +58,8 @@ pub(crate) struct Pull<I> {
     /// Whether the missing value or event was announced by gossip rather than found by
     /// anti-entropy.
     pub(crate) is_gossip: bool,
+    /// The highest version that was announced, or 0 if the whole value is needed in any case.
+    pub(crate) announced: u32,
     /// The fragments received so far, if the metadata value spans several datagrams. Boxed to keep
     /// this struct small, because a joining node fetches thousands of values and the allocator does
     /// not release that memory afterwards.
@@ -72,6 +73,8 @@ pub(crate) struct Pull<I> {
 struct Partial<I> {
     owner: I,
     version: u32,
+    /// The version that the bytes patch, or 0.
+    base: u32,
     total: usize,
     bytes: Vec<u8>,
     /// The byte offset in the value at which the most recent request starts.
@@ -83,6 +86,8 @@ pub(crate) struct Request<I> {
     pub(super) key: Key,
     /// The offset of the first missing byte.
     pub(super) offset: usize,
+    /// A patch will do if it is relative to a lower version than this.
+    pub(super) announced: u32,
     /// The peer to send the request to, or `None` for a random one.
     pub(super) to: Option<Peer<I>>,
 }
@@ -122,12 +127,19 @@ impl<I: Clone + PartialEq> Pulls<I> {
         self.expected >= EXPECTED_MAX
     }
 
-    /// Queues a request for a missing metadata value or event that the peer `from` has.
-    pub(crate) fn add_announced(&mut self, key: Key, from: &Peer<I>, is_gossip: bool) {
+    /// Queues a request for a missing metadata value or event of which `from` has `version`.
+    pub(crate) fn add_announced(
+        &mut self,
+        key: Key,
+        version: u32,
+        from: &Peer<I>,
+        is_gossip: bool,
+    ) {
         let Some(pull) = self.all.get_mut(&key) else {
-            self.add(key, Some(from.clone()), Instant::MAX, is_gossip);
+            self.add(key, version, Some(from.clone()), Instant::MAX, is_gossip);
             return self.enqueue(key);
         };
+        pull.announced = pull.announced.max(version);
         if pull.from.is_none() {
             pull.from = Some(from.clone());
             // Prefer this peer to a random one, which may not even know us.
@@ -154,11 +166,18 @@ impl<I: Clone + PartialEq> Pulls<I> {
         if self.all.len() >= UNANNOUNCED_MAX {
             return false;
         }
-        self.add(key, None, due, true);
+        self.add(key, 0, None, due, true);
         true
     }
 
-    fn add(&mut self, key: Key, from: Option<Peer<I>>, due: Instant, is_gossip: bool) {
+    fn add(
+        &mut self,
+        key: Key,
+        announced: u32,
+        from: Option<Peer<I>>,
+        due: Instant,
+        is_gossip: bool,
+    ) {
         if self.all.len() >= PULLS_MAX {
             self.dropped += 1;
             return;
@@ -169,6 +188,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
             attempts: 0,
             from,
             is_gossip,
+            announced,
             partial: None,
             expected: 0,
         };
@@ -220,9 +240,14 @@ impl<I: Clone + PartialEq> Pulls<I> {
             });
             pull.expected = datagrams_from(offset).into();
             self.expected += pull.expected;
+            let is_whole = pull
+                .partial
+                .as_ref()
+                .is_some_and(|partial| partial.base == 0);
             return Some(Request {
                 key,
                 offset,
+                announced: if is_whole { 0 } else { pull.announced },
                 to: pull.from.clone(),
             });
         }
@@ -257,15 +282,15 @@ impl<I: Clone + PartialEq> Pulls<I> {
         self.next = self.next.min(due);
     }
 
-    /// Adds a fragment, and returns the value once it is complete.
+    /// Adds a fragment, and returns the content once it is complete.
     pub(crate) fn assemble(
         &mut self,
         key: Key,
         from: &Peer<I>,
         fragment: Fragment<'_, I>,
-    ) -> Option<Arc<[u8]>> {
+    ) -> Option<Content<I>> {
         if fragment.bytes.len() == fragment.total {
-            return Some(fragment.bytes.into());
+            return Some(fragment.to_content(fragment.bytes));
         }
         let pull = self.all.get_mut(&key)?;
         if pull.partial.is_none() {
@@ -279,15 +304,18 @@ impl<I: Clone + PartialEq> Pulls<I> {
                 self.queue.push_front(key);
             }
         }
+        let base = fragment.base.unwrap_or(0);
         let is_same = |partial: &&mut Box<Partial<I>>| {
             partial.owner == fragment.owner
-                && (partial.version, partial.total) == (fragment.version, fragment.total)
+                && (partial.version, partial.base, partial.total)
+                    == (fragment.version, base, fragment.total)
         };
         let is_other = pull.partial.as_mut().filter(is_same).is_none();
         if is_other {
             pull.partial = Some(Box::new(Partial {
                 owner: fragment.owner.clone(),
                 version: fragment.version,
+                base,
                 total: fragment.total,
                 bytes: Vec::new(),
                 requested_offset: 0,
@@ -299,7 +327,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
             pull.attempts = 0;
         }
         if partial.bytes.len() == partial.total {
-            return Some(take(&mut partial.bytes).into());
+            return Some(fragment.to_content(&take(&mut partial.bytes)));
         }
         // Request more after the last datagram of a response, even if earlier ones were lost, or
         // after a fragment of another version.
@@ -378,6 +406,7 @@ mod tests {
         let fragment = Fragment {
             owner: 1,
             version: 1,
+            base: None,
             total: 3,
             offset: 0,
             bytes: b"a",
@@ -385,7 +414,7 @@ mod tests {
         let mut now = Instant::ZERO;
         for round in 0..100 {
             for key in 0..1_000 {
-                pulls.add_announced(key, &from, true);
+                pulls.add_announced(key, 1, &from, true);
                 // No responses at first, then one fragment of every item.
                 if round > 30 {
                     assert_eq!(pulls.assemble(key, &from, fragment.clone()), None);
@@ -406,10 +435,11 @@ mod tests {
     fn late_fragment_of_a_requested_item_is_accepted() {
         let mut pulls = Pulls::new();
         let from = Peer::unsolicited(1);
-        pulls.add_announced(7, &from, true);
+        pulls.add_announced(7, 1, &from, true);
         let fragment = |offset, bytes| Fragment {
             owner: 1,
             version: 1,
+            base: None,
             total: 2,
             offset,
             bytes,
@@ -421,7 +451,7 @@ mod tests {
             "not requested"
         );
         assert!(pulls.next_request(Instant::ZERO, TIMEOUT).is_some());
-        pulls.add_announced(8, &from, true);
+        pulls.add_announced(8, 1, &from, true);
         pulls.handle_timeout(Instant::ZERO + TIMEOUT);
         assert_eq!(pulls.assemble(7, &from, fragment(0, b"a")), None);
         let next = pulls.next_request(Instant::ZERO + TIMEOUT, TIMEOUT);
@@ -431,7 +461,7 @@ mod tests {
             "partly received items go first"
         );
         let whole = pulls.assemble(7, &from, fragment(1, b"b"));
-        assert_eq!(whole.as_deref(), Some(&b"ab"[..]));
+        assert_eq!(whole.map(|content| content.bytes), Some(b"ab"[..].into()));
     }
 
     /// Rule: META-11
@@ -440,11 +470,11 @@ mod tests {
         let mut pulls = Pulls::new();
         let from = Peer::unsolicited(1);
         for key in 0..200 {
-            pulls.add_announced(key, &from, true);
+            pulls.add_announced(key, 1, &from, true);
         }
         while pulls.next_request(Instant::ZERO, TIMEOUT).is_some() {}
         for _ in 0..3 * PULLS_MAX {
-            pulls.add_announced(999, &from, true);
+            pulls.add_announced(999, 1, &from, true);
             pulls.remove(999);
         }
         assert!(pulls.queue.len() <= 2 * PULLS_MAX);

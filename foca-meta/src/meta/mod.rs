@@ -13,7 +13,7 @@ use crate::config::MetaSettings;
 use crate::flush::Flush;
 use crate::gossip::Replica;
 use crate::gossip::anti_entropy::{report_unlisted, root_digest};
-use crate::outbox::{Batch, Message, Outbox, Peer, Transfer};
+use crate::outbox::{Batch, Message, Outbox, Peer, datagrams_from};
 use crate::path_mtu::PathMtu;
 use crate::query::Queries;
 use crate::stats::MetaStats;
@@ -22,7 +22,7 @@ use crate::store::key::is_event;
 use crate::user_events::UserEvents;
 use crate::values::Values;
 use crate::wire::builder::DatagramBuilder;
-use crate::wire::entry::{Entry, read};
+use crate::wire::entry::{Entry, Want, read};
 
 /// A sans-I/O state machine for metadata, user events and queries, driven alongside a [`Foca`].
 ///
@@ -158,11 +158,17 @@ impl<I: Identity> Meta<I> {
             id: extension.from,
             echo: extension.nonce,
             room: extension.room,
+            supports_patches: entries.iter().any(Entry::shows_patch_support),
         };
-        if root_digest(&entries).is_some_and(|root| root == self.replica.store.sum(Range::ALL)) {
+        let store = &mut self.replica.store;
+        // A value that came through an older relay does not tell.
+        if from.supports_patches && !store.all_support_patches() {
+            store.note_patch_support(store.hashes.member_key(foca.codec(), from.id.addr()));
+        }
+        if root_digest(&entries).is_some_and(|root| root == store.sum(Range::ALL)) {
             self.last_in_sync = Some(now);
         }
-        report_unlisted(&from, &entries, &self.replica.store, &mut self.outbox);
+        report_unlisted(&from, &entries, store, &mut self.outbox);
         for entry in entries {
             self.handle_entry(now, &from, entry, foca);
         }
@@ -213,11 +219,12 @@ impl<I: Identity> Meta<I> {
                     outbox.push(from, Message::Have(version.key));
                 }
             }
-            Entry::Want { key, offset } => {
-                if let Some(item) = replica.store.get(key) {
-                    self.mtu.on_request(now, from, item.digest, offset);
+            Entry::Mark => {}
+            Entry::Want(want) => {
+                if let Some(item) = replica.store.get(want.key) {
+                    self.mtu.on_request(now, from, item.digest, want.offset);
                 }
-                outbox.push(from, Message::send(key, offset));
+                outbox.push(from, Message::Send(want, datagrams_from(want.offset)));
             }
             Entry::Value(fragment) => self.values.receive(now, from, fragment, replica, foca),
             Entry::Event(event) => events.receive(now, event, replica, foca),
@@ -332,22 +339,23 @@ impl<I: Identity> Meta<I> {
         foca: &mut Foca<I, C, B>,
         out: &mut [u8],
     ) -> Option<(I::Addr, usize)> {
-        let Peer { id, echo, room } = &batch.to;
+        let Peer { id, echo, room, .. } = &batch.to;
         let room = out.len().min(*room).min(foca.config().datagram_bytes_max);
         let excess = self.mtu.excess(room);
         let first = batch.messages.front().copied();
         let sent = foca.send_extension(now, id, *echo, &mut out[..room], |codec, out| {
-            let builder = DatagramBuilder {
+            let mut builder = DatagramBuilder {
                 now: now + self.events.suspended,
                 clock: self.events.log.clock(),
                 store: &self.replica.store,
                 codec,
-                to: id.addr(),
+                to: &batch.to,
+                patches: &mut self.replica.patches,
                 queries: &self.queries,
             };
             builder.write_short(&mut batch.messages, out, excess)
         })?;
-        if let Some(Message::Send(Transfer { key, offset, .. })) = first
+        if let Some(Message::Send(Want { key, offset, .. }, _)) = first
             && let Some(item) = self.replica.store.get(key)
         {
             self.mtu.on_response(sent.to, item.digest, offset, sent.len);
@@ -363,6 +371,7 @@ impl<I: Identity> Meta<I> {
         let mut stats = self.replica.stats;
         stats.pulls_repeated = self.replica.pulls.repeated;
         stats.pulls_dropped = self.replica.pulls.dropped;
+        stats.patches_evicted = self.replica.patches.evicted();
         stats.answers_limited += self.outbox.dropped;
         stats.events_late = self.events.log.late;
         stats.events_missed += self.events.log.unread;

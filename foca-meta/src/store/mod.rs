@@ -33,6 +33,8 @@ pub(crate) struct Item<I> {
     pub(crate) bytes: Arc<[u8]>,
     /// The number of gossip rounds in which the value or event will still be announced.
     pub(crate) rounds_left: u8,
+    /// Whether the owner is known to support patches.
+    pub(crate) supports_patches: bool,
     /// The age of an event; `None` for metadata.
     pub(crate) age: Option<Age>,
 }
@@ -58,9 +60,11 @@ pub(crate) struct Store<I> {
     visible: usize,
     /// The number of visible items that are metadata values.
     values: usize,
+    /// The number of those whose owner is known to support patches.
+    patchable: usize,
     /// Bytes of memory used by all stored values and events, including the overhead of each.
     bytes: usize,
-    bytes_max: usize,
+    pub(crate) bytes_max: usize,
     /// The size in bytes at which a metadata value was most recently rejected for lack of space.
     full_at: usize,
 }
@@ -79,6 +83,7 @@ impl<I> Store<I> {
             sums: alloc::vec![0; 1 << BUCKET_BITS].into(),
             visible: 0,
             values: 0,
+            patchable: 0,
             bytes: 0,
             bytes_max,
             full_at: usize::MAX,
@@ -112,6 +117,19 @@ impl<I> Store<I> {
 
     pub(crate) const fn values(&self) -> usize {
         self.values
+    }
+
+    /// Returns whether all active members with metadata are known to support patches.
+    pub(crate) const fn all_support_patches(&self) -> bool {
+        self.patchable == self.values
+    }
+
+    /// Records that the owner of a visible value supports patches.
+    pub(crate) fn note_patch_support(&mut self, key: Key) {
+        if let Some(item) = self.get_mut(key).filter(|item| !item.supports_patches) {
+            item.supports_patches = true;
+            self.patchable += 1;
+        }
     }
 
     /// Returns whether a metadata value was rejected for lack of space, and no space has been freed
@@ -170,6 +188,7 @@ impl<I> Store<I> {
             version,
             bytes,
             rounds_left: GOSSIP_ROUNDS,
+            supports_patches: false,
             age: None,
         }
     }
@@ -201,15 +220,17 @@ impl<I> Store<I> {
             return false;
         }
         slot.is_visible = is_visible;
-        let digest = self.items.get(slot.index).digest;
+        let item = self.items.get(slot.index);
         let sum = &mut self.sums[bucket(position(key))];
         if is_visible {
-            *sum = sum.wrapping_add(digest);
+            *sum = sum.wrapping_add(item.digest);
             self.visible += 1;
+            self.patchable += usize::from(item.supports_patches);
             self.values += usize::from(!is_event(key));
         } else {
-            *sum = sum.wrapping_sub(digest);
+            *sum = sum.wrapping_sub(item.digest);
             self.visible -= 1;
+            self.patchable -= usize::from(item.supports_patches);
             self.values -= usize::from(!is_event(key));
         }
         true
@@ -256,6 +277,7 @@ mod tests {
             digest,
             bytes: alloc::vec![0; digest as usize % 9].into(),
             rounds_left: 0,
+            supports_patches: false,
             age: None,
         }
     }

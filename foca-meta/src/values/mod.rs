@@ -97,12 +97,16 @@ impl<I: Identity> Values<I> {
         let Some((bytes, _)) = self.draft.take() else {
             return;
         };
-        if replica.local_value().is_some() {
-            self.limit.charge_local(now, bytes.len(), &replica.store);
-        }
         self.version = self.version.saturating_add(1);
-        let (key, id) = (replica.local_key, replica.local_id.clone());
-        replica.publish(now, key, replica.store.item(key, id, self.version, bytes));
+        let (key, store) = (replica.local_key, &replica.store);
+        let mut item = store.item(key, replica.local_id.clone(), self.version, bytes);
+        item.supports_patches = true;
+        if let Some(old) = store.any(key) {
+            let sent = replica.patches.record(key, old, &item);
+            let cost = self.limit.charge(now, item.bytes.len(), sent, store);
+            self.limit.charge_share(now, cost, store.values());
+        }
+        replica.publish(now, key, item);
     }
 
     /// Republishes this node's metadata under a new identity.
@@ -205,21 +209,29 @@ impl<I: Identity> Values<I> {
             pulls.remove(key);
             return;
         }
-        if !store.make_room(key, fragment.total) {
-            pulls.remove(key);
-            replica.stats.values_refused += 1;
+        if !replica.admit(key, fragment.total) {
             return;
         }
+        let pulls = &mut replica.pulls;
         foca.note_extended(&owner);
-        let Some(bytes) = pulls.assemble(key, from, fragment) else {
+        let Some(content) = pulls.assemble(key, from, fragment) else {
             return;
         };
-        let is_gossip = pulls.remove(key).is_none_or(|pull| pull.is_gossip);
-        let mut item = store.item(key, owner.clone(), version, bytes);
+        let pull = pulls.remove(key);
+        let is_gossip = pull.as_ref().is_none_or(|pull| pull.is_gossip);
+        let sent = content.bytes.len();
+        let Some(mut item) = replica.decode(key, content, from, is_gossip) else {
+            return;
+        };
+        let Replica { store, pulls, .. } = replica;
         match store.any(key).filter(|known| known.owner == owner) {
             Some(known) if (known.version, known.digest) >= (version, item.digest) => return,
-            Some(_) => self.limit.charge(now, item.bytes.len(), store),
+            Some(_) => drop(self.limit.charge(now, item.bytes.len(), sent, store)),
             None => replica.anti_entropy.on_first_value(),
+        }
+        // A later version was announced meanwhile, and may not be again.
+        if let Some(pull) = pull.filter(|pull| pull.announced > version && from.supports_patches) {
+            pulls.add_announced(key, pull.announced, from, is_gossip);
         }
         // Values that wait for their owners would bypass the limit, and enter the queue together.
         if !is_gossip && (!is_active || replica.gossip.len() > REPAIR_GOSSIP_QUEUE_MAX) {

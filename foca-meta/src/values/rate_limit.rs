@@ -37,19 +37,32 @@ impl RateLimit {
         self.backlog_until.min(self.share_until)
     }
 
-    /// Charges any member's change of `len` bytes to the limit.
-    pub(super) fn charge<I>(&mut self, now: Instant, len: usize, store: &Store<I>) {
+    /// Charges any member's change to the limit, and returns its cost in bytes. The value now has
+    /// `len` bytes, and `sent` bytes were needed to tell a peer that supports patches.
+    pub(super) fn charge<I>(
+        &mut self,
+        now: Instant,
+        len: usize,
+        sent: usize,
+        store: &Store<I>,
+    ) -> usize {
+        let cost = match store.all_support_patches() {
+            true => sent.min(len) + CHANGE_BYTES,
+            // An older member charges whole values, and may wait until they have used less than
+            // four fifths of the limit.
+            false => (len + CHANGE_BYTES) * 4 / 3,
+        };
         // Each member has at most one change in the queue. A longer backlog comes from peers with a
         // higher limit, and would outlast their changes.
         let longest = self.time_for(store.bytes() + store.visible() * CHANGE_BYTES);
         let backlog = self.backlog_until.duration_since(now).min(longest);
-        self.backlog_until = now + backlog + self.time_for(len + CHANGE_BYTES);
+        self.backlog_until = now + backlog + self.time_for(cost);
+        cost
     }
 
-    /// Charges this node's change of `len` bytes to the limit and to its share.
-    pub(super) fn charge_local<I>(&mut self, now: Instant, len: usize, store: &Store<I>) {
-        self.charge(now, len, store);
-        self.share_until = now + self.time_for(store.values().saturating_mul(len + CHANGE_BYTES));
+    /// Charges the cost of this node's change to its share, as one of `members`.
+    pub(super) fn charge_share(&mut self, now: Instant, cost: usize, members: usize) {
+        self.share_until = now + self.time_for(members.saturating_mul(cost));
     }
 
     fn time_for(&self, bytes: usize) -> Duration {

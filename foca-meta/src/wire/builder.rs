@@ -5,13 +5,15 @@ use alloc::vec::Vec;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::outbox::{Message, Transfer};
+use crate::outbox::{Message, Peer};
+use crate::patch::Patches;
 use crate::query::Queries;
 use crate::store::Store;
 use crate::store::key::{Key, is_event, position};
 
 use crate::wire::entry::{
-    FORMAT, Version, write_event, write_sums, write_value, write_version, write_want, write_whole,
+    FORMAT, Version, Want, write_event, write_mark, write_sums, write_value, write_version,
+    write_want, write_whole,
 };
 use crate::wire::query::Response;
 use foca_base::bytes::Writer;
@@ -29,8 +31,8 @@ pub(crate) struct DatagramBuilder<'a, I: Identity, C> {
     pub(crate) clock: u32,
     pub(crate) store: &'a Store<I>,
     pub(crate) codec: &'a C,
-    /// The destination address.
-    pub(crate) to: &'a I::Addr,
+    pub(crate) to: &'a Peer<I>,
+    pub(crate) patches: &'a mut Patches<I>,
     pub(crate) queries: &'a Queries<I>,
 }
 
@@ -40,16 +42,21 @@ type Rest = Option<Message>;
 impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
     /// Encodes and removes messages until one does not fit. Returns the datagram's length, or 0 if
     /// there was nothing to send.
-    pub(crate) fn write(&self, messages: &mut VecDeque<Message>, out: &mut [u8]) -> usize {
+    pub(crate) fn write(&mut self, messages: &mut VecDeque<Message>, out: &mut [u8]) -> usize {
         let mut writer = Writer::new(out);
         let has_header = writer.whole(|writer| {
             writer.u8(FORMAT)?;
             writer.varint(self.clock)
         });
         let header = writer.len();
+        let mut is_marked = false;
         while let Some(message) = messages.pop_front().filter(|_| has_header) {
             let is_first = writer.len() == header;
             let rest = self.write_message(message, is_first, &mut writer);
+            // Not before the first entry, which is where peers look for a root digest.
+            if !is_marked && writer.len() > header && message.needs_mark() {
+                is_marked = writer.whole(write_mark);
+            }
             // Drop a message that does not even fit into an empty datagram.
             if let Some(rest) = rest.filter(|_| writer.len() > header) {
                 messages.push_front(rest);
@@ -66,7 +73,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
     /// that drop large datagrams. A message that cannot be split gets a datagram of its own, which
     /// may use all of `out`.
     pub(crate) fn write_short(
-        &self,
+        &mut self,
         messages: &mut VecDeque<Message>,
         out: &mut [u8],
         excess: usize,
@@ -75,7 +82,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
             matches!(
                 message,
                 Message::PaddedCheck(_) | Message::Query { .. } | Message::Response(_)
-            ) || matches!(message, Message::Send(send) if is_event(send.key))
+            ) || matches!(message, Message::Send(want, _) if is_event(want.key))
         };
         while excess > 0 && messages.front().is_some_and(is_indivisible) {
             let len = self.write(&mut messages.drain(..1).collect(), out);
@@ -88,7 +95,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
     }
 
     /// Encodes a message, and returns the part of it that did not fit.
-    fn write_message(&self, message: Message, is_first: bool, writer: &mut Writer<'_>) -> Rest {
+    fn write_message(&mut self, message: Message, is_first: bool, writer: &mut Writer<'_>) -> Rest {
         let is_written = match message {
             Message::RootDigest => {
                 let sum = self.store.sum(Range::ALL);
@@ -108,14 +115,16 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
                 let is_gossip = matches!(message, Message::Announce(_));
                 writer.whole(|writer| write_version(writer, version, is_gossip))
             }
-            Message::Want { key, offset } => writer.whole(|writer| write_want(writer, key, offset)),
-            Message::Send(send) => return self.write_item(send, is_first, writer),
+            Message::Want(want) => writer.whole(|writer| write_want(writer, want)),
+            Message::Send(want, datagrams) => {
+                return self.write_item(want, datagrams, is_first, writer);
+            }
             Message::Query { number, millis } => {
                 let pending = self.queries.outgoing.get(number)?;
                 writer.whole(|writer| pending.to_wire(number, millis).write(writer))
             }
             Message::Response(number) => {
-                let response = self.queries.incoming.get(self.to, number);
+                let response = self.queries.incoming.get(self.to.id.addr(), number);
                 let retry = Response::<&[u8]>::Retry;
                 writer.whole(|writer| response.write(number, writer))
                     || is_first && writer.whole(|writer| retry.write(number, writer))
@@ -157,27 +166,52 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         false
     }
 
-    /// Writes a metadata value or event. One that fits into a single datagram is never fragmented.
-    fn write_item(&self, mut send: Transfer, is_first: bool, writer: &mut Writer<'_>) -> Rest {
-        let item = self.store.get(send.key)?;
+    /// Writes a metadata value, patch or event. One that fits into a single datagram is never
+    /// fragmented.
+    fn write_item(
+        &mut self,
+        want: Want,
+        datagrams: u8,
+        is_first: bool,
+        writer: &mut Writer<'_>,
+    ) -> Rest {
+        let unsent = Message::Send(want, datagrams);
+        let Want { key, offset, base } = want;
+        let item = self.store.get(key)?;
         if let Some(age) = item.age {
             let age = age.millis_at(self.now);
             let is_written = writer.whole(|writer| write_event(writer, self.codec, item, age));
-            return (!is_written).then_some(Message::Send(send));
+            return (!is_written).then_some(unsent);
         }
-        // Start over if the value has shrunk since the request.
-        let start = Some(send.offset).filter(|offset| *offset < item.bytes.len());
-        let mut end = start.unwrap_or(0);
-        let is_written = writer.whole(|writer| {
-            end += write_value(writer, self.codec, item, end)?;
-            (is_first || end == item.bytes.len()).then_some(())
+        if base > 0 && base >= item.version {
+            return None;
+        }
+        let to = self.to.id.addr();
+        let base = self.to.supports_patches.then_some(base);
+        let started = self.patches.transfer(to, key).filter(|content| {
+            offset > 0
+                && content.owner == item.owner
+                && content.base.is_none_or(|_| content.base == base)
         });
-        if is_written {
-            send.offset = end;
-            send.datagrams -= 1;
+        let is_started = started.is_some();
+        let content = started
+            .cloned()
+            .unwrap_or_else(|| self.patches.content(key, item, base));
+        let total = content.bytes.len();
+        // Start over if the content has shrunk since the request.
+        let mut offset = if offset < total { offset } else { 0 };
+        let is_written = writer.whole(|writer| {
+            write_value(writer, self.codec, &content, &mut offset)?;
+            (is_first || offset == total).then_some(())
+        });
+        if !is_written || offset == total {
+            return (!is_written).then_some(unsent);
         }
-        let is_done = is_written && (end == item.bytes.len() || send.datagrams == 0);
-        (!is_done).then_some(Message::Send(send))
+        let base = content.base.unwrap_or(0);
+        if !is_started {
+            self.patches.start_transfer(to, key, content);
+        }
+        (datagrams > 1).then(|| Message::Send(Want { key, offset, base }, datagrams - 1))
     }
 }
 

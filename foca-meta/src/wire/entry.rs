@@ -1,6 +1,7 @@
 //! Encoding and decoding of a datagram's payload: a format byte, the sender's Lamport clock, and
 //! entries.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use foca_core::{Codec, Identity};
@@ -16,6 +17,9 @@ use foca_base::range_sums::Range;
 /// formats.
 pub(crate) const FORMAT: u8 = 0;
 
+/// Maximum size, in bytes, of a varint that holds a length.
+const LENGTH_BYTES: usize = 3;
+
 /// Type tags: the first byte of each entry in a datagram.
 mod tag {
     pub(super) const SUMS: u8 = 0;
@@ -28,7 +32,13 @@ mod tag {
     /// This type tag and all higher ones are followed by the entry's length, so that entries of
     /// unknown types can be skipped.
     pub(super) const FIRST_WITH_LENGTH: u8 = 128;
+    /// A `WANT` or `VALUE` entry, and the version that it is relative to.
+    pub(super) const PATCH: u8 = 130;
 }
+
+/// The range whose `WHOLE` entry shows that the sender supports patches. Members of every version
+/// accept that entry, and it has no effect on them.
+const MARK: Range = Range { first: 0, last: 0 };
 
 /// The key, version number and digest that identify an event or one version of a metadata value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -54,15 +64,48 @@ impl Version {
     }
 }
 
-/// A fragment of a member's metadata, which may be the whole value.
+/// A version of a member's metadata as it is sent: the value itself, or a patch.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Content<I> {
+    pub(crate) owner: I,
+    pub(crate) version: u32,
+    /// The version that `bytes` patch, or 0 if they are the value. `None` also means the value,
+    /// but does not state that the owner supports patches.
+    pub(crate) base: Option<u32>,
+    pub(crate) bytes: Arc<[u8]>,
+}
+
+/// A fragment of a [`Content`], which may be all of it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Fragment<'a, I> {
     pub(crate) owner: I,
     pub(crate) version: u32,
-    /// The length of the whole value.
+    pub(crate) base: Option<u32>,
+    /// The length of the whole content.
     pub(crate) total: usize,
     pub(crate) offset: usize,
     pub(crate) bytes: &'a [u8],
+}
+
+impl<I: Clone> Fragment<'_, I> {
+    /// Returns the content that this is a fragment of, given all its bytes.
+    pub(crate) fn to_content(&self, bytes: &[u8]) -> Content<I> {
+        Content {
+            owner: self.owner.clone(),
+            version: self.version,
+            base: self.base,
+            bytes: bytes.into(),
+        }
+    }
+}
+
+/// A request for a metadata value or event, starting at byte `offset`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Want {
+    pub(crate) key: Key,
+    pub(crate) offset: usize,
+    /// The version that a patch may be relative to, or 0 to ask for the whole value.
+    pub(crate) base: u32,
 }
 
 /// The wire form of a user event.
@@ -89,17 +132,25 @@ pub(crate) enum Entry<'a, I> {
     News(Version),
     /// Anti-entropy: the sender holds this metadata version or event.
     Have(Version),
-    /// A request for a metadata value or event, starting at byte `offset`.
-    Want {
-        key: Key,
-        offset: usize,
-    },
+    /// A marker that the sender supports patches.
+    Mark,
+    Want(Want),
     Value(Fragment<'a, I>),
     Event(WireEvent<'a, I>),
     /// A query for the receiver's application.
     Query(Query<'a>),
     /// The response to the receiver's query with this number.
     Response(u32, Response<&'a [u8]>),
+}
+
+impl<I> Entry<'_, I> {
+    /// Returns whether only a member that supports patches sends this entry.
+    pub(crate) const fn shows_patch_support(&self) -> bool {
+        matches!(
+            self,
+            Self::Mark | Self::Value(Fragment { base: Some(_), .. })
+        )
+    }
 }
 
 /// Decodes a payload into the sender's Lamport clock and the entries of known types. Returns `None`
@@ -116,9 +167,9 @@ pub(crate) fn read<'a, I: Identity, C: Codec<I>>(
     let mut entries = Vec::new();
     while let Some(kind) = input.first() {
         if *kind < tag::FIRST_WITH_LENGTH {
-            entries.push(read_entry(codec, input)?);
+            entries.push(read_entry(codec, input, None)?);
         } else {
-            entries.extend(read_length_prefixed_entry(input)?);
+            entries.extend(read_length_prefixed_entry(codec, input)?);
         }
     }
     Some((clock, entries))
@@ -127,6 +178,7 @@ pub(crate) fn read<'a, I: Identity, C: Codec<I>>(
 fn read_entry<'a, I: Identity, C: Codec<I>>(
     codec: &C,
     input: &mut &'a [u8],
+    base: Option<u32>,
 ) -> Option<Entry<'a, I>> {
     Some(match take_u8(input)? {
         tag::SUMS => {
@@ -140,13 +192,17 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
                 .collect::<Option<_>>()?;
             Entry::Sums { range, sums }
         }
-        tag::WHOLE => Entry::Whole(read_range(input)?),
+        tag::WHOLE => match read_range(input)? {
+            MARK => Entry::Mark,
+            range => Entry::Whole(range),
+        },
         tag::NEWS => Entry::News(read_version(input)?),
         tag::HAVE => Entry::Have(read_version(input)?),
-        tag::WANT => Entry::Want {
+        tag::WANT => Entry::Want(Want {
             key: take_u64(input)?,
             offset: read_length(input, VALUE_BYTES_MAX)?,
-        },
+            base: base.unwrap_or(0),
+        }),
         tag::VALUE => {
             let owner = codec.decode_identity(input)?;
             let version = take_varint(input)?;
@@ -156,6 +212,7 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
             Entry::Value(Fragment {
                 owner,
                 version,
+                base,
                 total,
                 offset,
                 bytes: take(input, len)?,
@@ -173,11 +230,19 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
 
 /// Decodes a length-prefixed entry. Returns `Some(None)` for an unknown tag, and `None` if the
 /// entry is malformed.
-fn read_length_prefixed_entry<'a, I>(input: &mut &'a [u8]) -> Option<Option<Entry<'a, I>>> {
+fn read_length_prefixed_entry<'a, I: Identity, C: Codec<I>>(
+    codec: &C,
+    input: &mut &'a [u8],
+) -> Option<Option<Entry<'a, I>>> {
     let kind = take_u8(input)?;
     let len = usize::try_from(take_varint(input)?).ok()?;
-    let bytes = take(input, len)?;
+    let mut bytes = take(input, len)?;
     Some(match kind {
+        tag::PATCH => {
+            let base = take_varint(&mut bytes)?;
+            let entry = read_entry(codec, &mut bytes, Some(base))?;
+            matches!(entry, Entry::Want(_) | Entry::Value(_)).then_some(entry)
+        }
         QUERY => Some(Entry::Query(Query::read(bytes)?)),
         ANSWER => {
             let (number, response) = Response::read(bytes)?;
@@ -238,32 +303,58 @@ pub(crate) fn write_version(
     writer.u32(version.digest)
 }
 
-pub(crate) fn write_want(writer: &mut Writer<'_>, key: Key, offset: usize) -> Option<()> {
-    writer.u8(tag::WANT)?;
-    writer.u64(key)?;
-    writer.varint(offset as u32)
+pub(crate) fn write_mark(writer: &mut Writer<'_>) -> Option<()> {
+    write_whole(writer, MARK)
 }
 
-/// Writes as much of a value from `offset` on as fits, and returns the number of value bytes
-/// written.
+/// Wraps the entry that `write` produces into a `PATCH` entry, if there is a `base`.
+fn write_based(
+    writer: &mut Writer<'_>,
+    base: Option<u32>,
+    write: impl FnOnce(&mut Writer<'_>) -> Option<()>,
+) -> Option<()> {
+    let Some(base) = base else {
+        return write(writer);
+    };
+    writer.u8(tag::PATCH)?;
+    // The entry's length precedes it, and is not known yet.
+    let mut buffer = alloc::vec![0; writer.room().checked_sub(LENGTH_BYTES)?];
+    let mut inner = Writer::new(&mut buffer);
+    inner.varint(base)?;
+    write(&mut inner)?;
+    let len = inner.len();
+    writer.varint(len as u32)?;
+    writer.bytes(&buffer[..len])
+}
+
+pub(crate) fn write_want(writer: &mut Writer<'_>, want: Want) -> Option<()> {
+    write_based(writer, (want.base > 0).then_some(want.base), |writer| {
+        writer.u8(tag::WANT)?;
+        writer.u64(want.key)?;
+        writer.varint(want.offset as u32)
+    })
+}
+
+/// Writes as much of `content` from `offset` on as fits, and advances `offset` past it.
 pub(crate) fn write_value<I: Identity, C: Codec<I>>(
     writer: &mut Writer<'_>,
     codec: &C,
-    item: &Item<I>,
-    offset: usize,
-) -> Option<usize> {
-    /// Maximum size, in bytes, of the varint that holds the fragment's length.
-    const LENGTH_BYTES: usize = 3;
-    let rest = item.bytes.get(offset..)?;
-    writer.u8(tag::VALUE)?;
-    writer.with(|out| codec.encode_identity(&item.owner, out))?;
-    writer.varint(item.version)?;
-    writer.varint(item.bytes.len() as u32)?;
-    writer.varint(offset as u32)?;
-    let len = rest.len().min(writer.room().checked_sub(LENGTH_BYTES)?);
-    writer.varint(len as u32)?;
-    writer.bytes(&rest[..len])?;
-    (len > 0 || rest.is_empty()).then_some(len)
+    content: &Content<I>,
+    offset: &mut usize,
+) -> Option<()> {
+    let rest = content.bytes.get(*offset..)?;
+    write_based(writer, content.base, |writer| {
+        writer.u8(tag::VALUE)?;
+        writer.with(|out| codec.encode_identity(&content.owner, out))?;
+        writer.varint(content.version)?;
+        writer.varint(content.bytes.len() as u32)?;
+        writer.varint(*offset as u32)?;
+        let len = rest.len().min(writer.room().checked_sub(LENGTH_BYTES)?);
+        writer.varint(len as u32)?;
+        writer.bytes(&rest[..len])?;
+        *offset += len;
+        (len > 0 || rest.is_empty()).then_some(())
+    })
 }
 
 pub(crate) fn write_event<I: Identity, C: Codec<I>>(

@@ -8,13 +8,14 @@ use foca_codec::PostcardCodec;
 use foca_core::Instant;
 use proptest::prelude::*;
 
-use crate::outbox::{Message, Transfer};
+use crate::outbox::{Message, Peer};
+use crate::patch::Patches;
 use crate::query::Queries;
 use crate::store::key::{Hashes, is_event};
 use crate::store::{Item, Store};
 use crate::user_events::log::Age;
 use crate::wire::builder::DatagramBuilder;
-use crate::wire::entry::{Entry, Fragment, Version, read};
+use crate::wire::entry::{Entry, Fragment, Version, Want, read};
 use crate::wire::query::{Query, Response};
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
@@ -30,8 +31,13 @@ fn item(version: u32, bytes: &[u8], is_event: bool) -> Item<SocketAddr> {
         digest: 0x0102_0304,
         bytes: bytes.into(),
         rounds_left: 0,
+        supports_patches: false,
         age: is_event.then_some(Age::new(300, Instant::ZERO)),
     }
+}
+
+const fn want(key: u64, offset: usize, base: u32) -> Want {
+    Want { key, offset, base }
 }
 
 /// Returns a store with metadata at position 2 of the hash space and an event at position 3.
@@ -53,12 +59,13 @@ fn build(
     messages: &[Message],
     room: usize,
 ) -> (Vec<u8>, VecDeque<Message>) {
-    let build = DatagramBuilder {
+    let mut build = DatagramBuilder {
         now: Instant::ZERO,
         clock: 9,
         store,
         codec: &PostcardCodec,
-        to: &owner(1),
+        to: &Peer::unsolicited(owner(1)),
+        patches: &mut Patches::new(usize::MAX),
         queries: &Queries::new(0, 0, Instant::ZERO),
     };
     let (mut out, mut messages) = (alloc::vec![0; room], messages.iter().copied().collect());
@@ -71,30 +78,35 @@ fn build(
 #[test]
 fn entries_match_the_specification() {
     let store = store(b"hi");
-    let send = |key| Message::send(key, 0);
+    let send = |key| Message::Send(want(key, 0, 0), 1);
     let pair = Range { first: 2, last: 3 };
-    let want = Message::Want {
-        key: 7 << 32,
-        offset: 300,
-    };
+    let mark = [1, 32, 0];
     let key = 2 << 32;
+    let request = [4, 0, 0, 0, 7, 0, 0, 0, 0, 0xAC, 2];
     let addr = [0, 127, 0, 0, 1, 0xC0, 0x3E];
-    let expected: [(Message, Vec<u8>); 7] = [
+    let expected: [(Message, Vec<u8>); 8] = [
         (Message::RootDigest, [0, 0, 0, 0, 2, 4, 6, 8].into()),
         (Message::Describe(pair), {
             let [one, other] = [(2, 5), (3, 9)]
                 .map(|(position, version)| [3, 0, 0, 0, position, 0, 0, 0, 0, version, 1, 2, 3, 4]);
-            [&[1, 31, 1][..], &one, &other].concat()
+            [&[1, 31, 1][..], &one, &other, &mark].concat()
         }),
         (
             Message::Announce(key),
-            [2, 0, 0, 0, 2, 0, 0, 0, 0, 5, 1, 2, 3, 4].into(),
+            [2, 0, 0, 0, 2, 0, 0, 0, 0, 5, 1, 2, 3, 4, 1, 32, 0].into(),
         ),
         (
             Message::Have(key),
-            [3, 0, 0, 0, 2, 0, 0, 0, 0, 5, 1, 2, 3, 4].into(),
+            [3, 0, 0, 0, 2, 0, 0, 0, 0, 5, 1, 2, 3, 4, 1, 32, 0].into(),
         ),
-        (want, [4, 0, 0, 0, 7, 0, 0, 0, 0, 0xAC, 2].into()),
+        (
+            Message::Want(want(7 << 32, 300, 0)),
+            [&request[..], &mark].concat(),
+        ),
+        (
+            Message::Want(want(7 << 32, 300, 4)),
+            [&[130, 12, 4][..], &request, &mark].concat(),
+        ),
         (send(key), [&[5][..], &addr, &[5, 2, 0, 2], b"hi"].concat()),
         (
             send(3 << 32),
@@ -120,6 +132,59 @@ fn entries_match_the_specification() {
         );
     }
     assert_eq!(read::<SocketAddr, _>(&PostcardCodec, &[1, 9]), None);
+}
+
+/// Rule: 2.5
+#[test]
+fn patches_match_the_specification() {
+    let key = 2 << 32;
+    let mut store = store(b"a long value, version 5");
+    store.note_patch_support(key);
+    let mut patches = Patches::new(usize::MAX);
+    let old = item(4, b"a long value, version 4", false);
+    patches.record(key, &old, store.get(key).expect("stored"));
+    let mut to = Peer::unsolicited(owner(1));
+    let mut respond = |base: Option<u32>| {
+        to.supports_patches = base.is_some();
+        let base = base.unwrap_or(0);
+        let mut builder = DatagramBuilder {
+            now: Instant::ZERO,
+            clock: 9,
+            store: &store,
+            codec: &PostcardCodec,
+            to: &to,
+            patches: &mut patches,
+            queries: &Queries::new(0, 0, Instant::ZERO),
+        };
+        let mut out = [0; 100];
+        let len = builder.write(&mut [Message::Send(want(key, 0, base), 1)].into(), &mut out);
+        out[..len].to_vec()
+    };
+    let value = [5, 0, 127, 0, 0, 1, 0xC0, 0x3E, 5];
+    let patch = [1, 2, 3, 4, 5, 0, 0, 22, 1, b'5'];
+    assert_eq!(
+        respond(Some(4)),
+        [&[0, 9, 130, 23, 4][..], &value, &[10, 0, 10], &patch].concat()
+    );
+    let whole = [
+        &[0, 9, 130, 36, 0][..],
+        &value,
+        &[23, 0, 23],
+        b"a long value, version 5",
+    ];
+    assert_eq!(
+        respond(Some(3)),
+        whole.concat(),
+        "no delta leads from version 3"
+    );
+    assert_eq!(respond(Some(5)), [], "the peer is up to date");
+    let plain = [
+        &[0, 9][..],
+        &value,
+        &[23, 0, 23],
+        b"a long value, version 5",
+    ];
+    assert_eq!(respond(None), plain.concat(), "the peer is older");
 }
 
 /// Rule: 2.5
@@ -201,7 +266,7 @@ fn unknown_length_prefixed_entries_are_skipped() {
     let alone = read(&[&have]);
     assert!(alone.as_ref().is_some_and(|debug| debug.contains("Have")));
     let long = [&[0xFF, 0xAC, 2][..], &[7; 300]].concat();
-    for later in [&[130, 0][..], &[130, 2, 3, 4], &long] {
+    for later in [&[131, 0][..], &[131, 2, 3, 4], &long] {
         assert_eq!(read(&[later, &have]), alone);
         assert_eq!(read(&[&have, later]), alone);
         assert_eq!(read(&[&have, &later[..later.len() - 1]]), None);
@@ -236,11 +301,7 @@ fn keys_distinguish_events_from_metadata() {
 fn long_value_is_sent_in_the_requested_number_of_datagrams() {
     let value: Vec<u8> = (0..250_u8).collect();
     let store = store(&value);
-    let mut messages = VecDeque::from([Message::Send(Transfer {
-        key: 2 << 32,
-        offset: 0,
-        datagrams: 3,
-    })]);
+    let mut messages = VecDeque::from([Message::Send(want(2 << 32, 0, 0), 3)]);
     let mut received = Vec::new();
     while !messages.is_empty() {
         let (datagram, rest) = build(&store, messages.make_contiguous(), 60);

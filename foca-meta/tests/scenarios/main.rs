@@ -8,6 +8,7 @@ mod generations;
 mod gossip;
 mod large_cluster;
 mod limits;
+mod patches;
 mod queries;
 mod rate_limit;
 mod support;

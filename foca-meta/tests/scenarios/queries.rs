@@ -380,13 +380,16 @@ fn queries_use_separate_datagrams() {
     };
     live(&mut network, |_| false);
     let before = seen.take();
-    assert!(before.len() > 4 && before.iter().flatten().all(|kind| *kind < 7));
+    let is_query = |kind: &u8| matches!(kind, 128 | 129);
+    // Patches, of type 130, go only to members that support them.
+    let is_other = |kind: &u8| matches!(kind, 0..7 | 130);
+    assert!(before.len() > 4 && before.iter().flatten().all(is_other));
     live(&mut network, |_| true);
     let mut with_queries = seen.take();
-    with_queries.retain(|kinds| kinds.iter().any(|kind| *kind >= 7));
+    with_queries.retain(|kinds| !kinds.iter().all(is_other));
     assert!(!with_queries.is_empty());
     for kinds in with_queries {
-        assert!(kinds.iter().all(|kind| *kind >= 128), "{kinds:?}");
+        assert!(kinds.iter().all(is_query), "{kinds:?}");
     }
 }
 

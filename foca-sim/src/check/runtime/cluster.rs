@@ -312,20 +312,22 @@ impl<'a> Cluster<'a> {
                 (
                     process.node.identity(),
                     process.replaced_at.len().to_string(),
+                    process.node.view(),
                 )
             })
             .collect();
         self.processes.iter().find_map(|(host, process)| {
             let view = process.node.view();
-            let wrong = running.iter().find(|(id, version)| {
+            let wrong = running.iter().find(|(id, version, own_view)| {
                 view.get(&id.socket_addr()).is_none_or(|member| {
                     member.id != *id
                         || member.state != State::Alive
                         || member.tag("version") != version
+                        || member.meta_bytes() != own_view.me().and_then(|me| me.meta_bytes())
                 })
             });
             match wrong {
-                Some((id, _)) => Some(format!("{host} lacks {id} or its tags")),
+                Some((id, ..)) => Some(format!("{host} lacks {id} or its tags")),
                 None if view.len() > running.len() => Some(format!("{host} lists {view:?}")),
                 None => (!process.is_ready).then(|| format!("{host} is not ready")),
             }
@@ -373,17 +375,23 @@ impl<'a> Cluster<'a> {
     }
 }
 
+/// Returns a process's tags. Those that change with each `version` are at both ends of the value.
 fn tags(
     process: usize,
     is_candidate: bool,
     version: usize,
     padding: usize,
-) -> [(&'static str, String); 4] {
+) -> [(&'static str, String); 5] {
     let role = if is_candidate { "worker" } else { "web" };
+    // Some versions replace the padding too, so that whole values and patches alternate.
+    let period = [1, 4, 64, usize::MAX][process % 4];
+    let mut letters = Dice::new((version / period) as u64);
+    let letter = |_| char::from(b'a' + letters.below(26) as u8);
     [
+        ("changes", "+".repeat(version % 3)),
         ("process", process.to_string()),
         ("role", role.to_owned()),
         ("version", version.to_string()),
-        ("padding", "x".repeat(padding)),
+        ("padding", (0..padding).map(letter).collect()),
     ]
 }
