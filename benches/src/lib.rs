@@ -12,6 +12,7 @@ mod metadata;
 mod ours;
 pub mod report;
 pub mod stack;
+mod tag_changes;
 pub mod workload;
 
 pub use implementation::Implementation;

@@ -15,7 +15,7 @@ use crate::identity::{BenchIdentity as _, address};
 const VALUE_BYTES: usize = 200;
 
 /// Virtual warm-up time before a measurement.
-const WARM_UP: Duration = Duration::from_secs(30);
+pub(crate) const WARM_UP: Duration = Duration::from_secs(30);
 
 /// Virtual duration of each measurement.
 pub(crate) const MEASURED: Duration = Duration::from_secs(20);
@@ -89,7 +89,7 @@ fn change_number(encoded: &[u8]) -> Option<usize> {
 }
 
 /// The numbers and times of each member's changes, in order.
-type Changed = BTreeMap<SocketAddr, Vec<(usize, Instant)>>;
+pub(crate) type Changed = BTreeMap<SocketAddr, Vec<(usize, Instant)>>;
 
 /// Measures a converged cluster of `nodes` members with 1 % packet loss.
 pub(crate) fn ours(nodes: usize, changes: Changes) -> Results {
@@ -124,18 +124,19 @@ pub(crate) fn ours(nodes: usize, changes: Changes) -> Results {
         network.run_for(Duration::from_secs(1) / per_second as u32);
     }
     let bytes = (network.stats().bytes_sent - before) as f64;
-    let known_after = known_after(&mut network, &changed);
+    let (delays, missing) = delays(&mut network, &changed);
     let joined_after = (changes == Changes::Few).then(|| joined_after(&mut network, nodes));
     Results {
         bytes_per_second: bytes / MEASURED.as_secs_f64() / nodes as f64,
-        known_after,
+        known_after: percentile_99(delays, missing),
         joined_after: joined_after.flatten(),
         suspected: network.machines().map(|(_, host)| host.suspected).sum(),
     }
 }
 
-/// Returns the 99th percentile of the time until a peer has a change, or a later one of its member.
-fn known_after(network: &mut Network<Host>, changed: &Changed) -> Option<Duration> {
+/// Returns the time until each peer had each change or a later one of its member, and the number of
+/// cases in which it never did.
+pub(crate) fn delays(network: &mut Network<Host>, changed: &Changed) -> (Vec<Duration>, usize) {
     network.run_for(Duration::from_secs(20));
     let mut delays = Vec::new();
     let mut missing = 0;
@@ -150,7 +151,7 @@ fn known_after(network: &mut Network<Host>, changed: &Changed) -> Option<Duratio
             }
         }
     }
-    percentile_99(delays, missing)
+    (delays, missing)
 }
 
 fn joined_after(network: &mut Network<Host>, nodes: usize) -> Option<Duration> {
@@ -201,26 +202,35 @@ pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
     }
 }
 
+/// Configures a node that already knows `others` and uses member 0 as its seed.
+pub(crate) fn config(
+    node: usize,
+    others: impl Iterator<Item = usize>,
+) -> NodeConfig<NodeId, PostcardCodec> {
+    NodeConfig::new(NodeId::numbered(node), PostcardCodec)
+        .seeds([address(0)])
+        .saved(others.map(|other| Member::alive(NodeId::numbered(other))))
+        .random_seed(node as u64 + 1)
+}
+
 /// A node that records when metadata changes arrive.
 pub(crate) struct Host {
-    node: Node<NodeId, PostcardCodec>,
+    pub(crate) node: Node<NodeId, PostcardCodec>,
     /// The changes received from each member.
     learnt: Changed,
+    /// Extracts the change number from a value.
+    number_of: fn(&[u8]) -> Option<usize>,
     suspected: usize,
 }
 
 impl Host {
-    /// Creates a node that already knows `others` and uses member 0 as its seed.
     fn new(
         node: usize,
         now: Instant,
         others: impl Iterator<Item = usize>,
         value: Option<String>,
     ) -> Self {
-        let mut config = NodeConfig::new(NodeId::numbered(node), PostcardCodec)
-            .seeds([address(0)])
-            .saved(others.map(|other| Member::alive(NodeId::numbered(other))))
-            .random_seed(node as u64 + 1);
+        let mut config = config(node, others);
         if let Some(value) = value {
             config = config.meta(&value);
         }
@@ -231,8 +241,13 @@ impl Host {
         Self {
             node: Node::new(config, now).expect("a valid configuration"),
             learnt: Changed::new(),
+            number_of: change_number,
             suspected: 0,
         }
+    }
+
+    pub(crate) fn reading(self, number_of: fn(&[u8]) -> Option<usize>) -> Self {
+        Self { number_of, ..self }
     }
 
     /// Returns whether the node has the metadata of members `0..nodes`.
@@ -248,7 +263,7 @@ impl Host {
             if let Some(number) = self
                 .node
                 .meta_bytes(&addr)
-                .and_then(|bytes| change_number(bytes))
+                .and_then(|bytes| (self.number_of)(bytes))
             {
                 self.learnt.entry(addr).or_default().push((number, now));
             }

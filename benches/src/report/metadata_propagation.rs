@@ -84,7 +84,7 @@ fn starts(sizes: &[usize]) -> String {
     table.finish()
 }
 
-fn seconds(time: Option<Duration>) -> String {
+pub(super) fn seconds(time: Option<Duration>) -> String {
     time.map_or_else(
         || "–".to_owned(),
         |time| format!("{:.2} s", time.as_secs_f64()),

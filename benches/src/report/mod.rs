@@ -8,6 +8,7 @@ mod memory;
 mod metadata_propagation;
 mod sampler;
 mod table;
+mod tag_changes;
 mod times;
 
 pub use document::insert;
@@ -34,6 +35,8 @@ pub enum Section {
     Allocations,
     /// Metadata propagation in simulated clusters.
     Metadata,
+    /// Traffic and staleness while members change one tag of many.
+    Tags,
 }
 
 impl Section {
@@ -50,6 +53,7 @@ impl Section {
             Self::Instructions => instructions::section(rows)?,
             Self::Memory => memory::heap_section(effort),
             Self::Allocations => memory::allocations_section(effort, rows),
+            Self::Tags => tag_changes::section(effort),
             Self::Metadata => metadata_propagation::section(effort),
         };
         Ok(format!("{}\n\n{tables}", host_info::describe()))
