@@ -1,6 +1,10 @@
 //! Selection of a local address by network interface or subnet.
 
-use std::net::IpAddr;
+use std::cmp::Reverse;
+use std::fs;
+use std::net::{IpAddr, Ipv6Addr};
+
+use if_addrs::{IfAddr, Interface};
 
 use crate::address::error::{AddressError, InterfaceAddr};
 
@@ -18,8 +22,23 @@ pub(super) enum Selector {
 
 impl Selector {
     /// Returns the matching address in the IP family of `family`. Without one, IPv4 is preferred.
+    ///
+    /// Among several, it prefers `family` itself, because a socket bound to that address receives
+    /// on no other, and then the only [`stable`] one.
     pub(super) fn select(&self, family: Option<IpAddr>) -> Result<IpAddr, AddressError> {
-        self.select_from(list()?, family.map(|ip| ip.is_ipv4()))
+        let outcome = self.select_from(list()?, family.map(|ip| ip.is_ipv4()));
+        let Err(AddressError::Ambiguous(candidates)) = &outcome else {
+            return outcome;
+        };
+        let mut ips = Vec::from_iter(candidates.iter().map(|addr| addr.ip));
+        if let Some(ip) = family.filter(|ip| ips.contains(ip)) {
+            return Ok(ip);
+        }
+        ips.retain(|ip| stable(*ip, true) == *ip);
+        match ips[..] {
+            [ip] => Ok(ip),
+            _ => outcome,
+        }
     }
 
     fn select_from(
@@ -46,12 +65,7 @@ impl Selector {
         match self {
             Self::Interface(name) => addr.interface == *name,
             Self::Subnet { ip, prefix } => {
-                let common_prefix = match (ip, addr.ip) {
-                    (IpAddr::V4(a), IpAddr::V4(b)) => (a.to_bits() ^ b.to_bits()).leading_zeros(),
-                    (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits() ^ b.to_bits()).leading_zeros(),
-                    _ => return false,
-                };
-                common_prefix >= *prefix && addr.ip.is_loopback() == ip.is_loopback()
+                is_in_subnet(addr.ip, *ip, *prefix) && addr.ip.is_loopback() == ip.is_loopback()
             }
             Self::External => addr.is_up && !addr.ip.is_loopback(),
         }
@@ -69,6 +83,56 @@ impl Selector {
             Self::External => format!("{address} that other hosts can reach"),
         }
     }
+}
+
+fn is_in_subnet(ip: IpAddr, network: IpAddr, prefix: u32) -> bool {
+    match (ip, network) {
+        (IpAddr::V4(a), IpAddr::V4(b)) => (a.to_bits() ^ b.to_bits()).leading_zeros() >= prefix,
+        (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits() ^ b.to_bits()).leading_zeros() >= prefix,
+        _ => false,
+    }
+}
+
+/// Returns the local address `ip`, unless it may not last and this host has a lasting one in a
+/// subnet that contains it.
+///
+/// Temporary and deprecated IPv6 addresses expire. If `may_float`, an address without a subnet of
+/// its own (`/32` or `/128`) is taken for a floating one, which keepalived and the like move between
+/// hosts.
+pub(super) fn stable(ip: IpAddr, may_float: bool) -> IpAddr {
+    if ip.is_ipv4() && !may_float {
+        return ip;
+    }
+    let expiring = expiring_ips();
+    let prefix = |interface: &Interface| match &interface.addr {
+        IfAddr::V4(addr) => addr.prefixlen,
+        IfAddr::V6(addr) => addr.prefixlen,
+    };
+    let host_prefix = if ip.is_ipv4() { 32 } else { 128 };
+    let mut lasting = if_addrs::get_if_addrs().unwrap_or_default();
+    lasting.retain(|interface| {
+        let is_floating = may_float && prefix(interface) == host_prefix;
+        let is_neighbour = is_in_subnet(ip, interface.ip(), prefix(interface).into());
+        is_neighbour && !is_floating && !expiring.contains(&interface.ip())
+    });
+    let best = lasting
+        .iter()
+        .min_by_key(|interface| (interface.ip() != ip, Reverse(prefix(interface))));
+    best.map_or(ip, Interface::ip)
+}
+
+/// Returns the temporary and the deprecated IPv6 addresses of this host. Linux only.
+fn expiring_ips() -> Vec<IpAddr> {
+    /// `IFA_F_TEMPORARY` and `IFA_F_DEPRECATED`.
+    const EXPIRING: u32 = 0x01 | 0x20;
+    let table = fs::read_to_string("/proc/net/if_inet6").unwrap_or_default();
+    let ips = table.lines().filter_map(|line| {
+        let mut columns = line.split_whitespace();
+        let bits = u128::from_str_radix(columns.next()?, 16).ok()?;
+        let flags = u32::from_str_radix(columns.nth(3)?, 16).ok()?;
+        (flags & EXPIRING != 0).then_some(Ipv6Addr::from_bits(bits).into())
+    });
+    ips.collect()
 }
 
 /// Returns the addresses of this host, except link-local ones.

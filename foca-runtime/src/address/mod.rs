@@ -194,16 +194,7 @@ impl Addresses {
         let named = match &self.advertise {
             Some(Advertise::Addr(addr)) => Some(*addr),
             Some(Advertise::Local(selector)) => {
-                let ip = match selector.select(Some(bound.ip())) {
-                    // The socket receives on only one of the candidates.
-                    Err(AddressError::Ambiguous(candidates))
-                        if candidates.iter().any(|addr| addr.ip == bound.ip()) =>
-                    {
-                        bound.ip()
-                    }
-                    outcome => outcome?,
-                };
-                Some(SocketAddr::new(ip, 0))
+                Some(SocketAddr::new(selector.select(Some(bound.ip()))?, 0))
             }
             None => None,
         };

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::address::error::AddressError;
-use crate::address::interfaces::{self, Selector};
+use crate::address::interfaces::{self, Selector, stable};
 use crate::io::advertised_addr::advertised;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, Lookup, Resolver, reachable};
 use crate::log_throttle::LOG_INTERVAL;
@@ -44,7 +44,7 @@ impl Detection {
         let mut next_warning = start;
         loop {
             let resolved = self.resolve(&mut lookup).await;
-            let error = match self.select(resolved) {
+            let error = match self.select_resolved(resolved) {
                 Err(error @ AddressError::NoRoute { .. }) => error,
                 outcome => return outcome,
             };
@@ -86,35 +86,62 @@ impl Detection {
         resolved
     }
 
-    /// Returns the source address that all routes to the seeds share.
-    fn select(&self, mut resolved: Resolved) -> Result<IpAddr, AddressError> {
+    /// Adds the addresses of the seed names to the seeds, and selects a source address.
+    fn select_resolved(&self, mut resolved: Resolved) -> Result<IpAddr, AddressError> {
         let mut first_error = None;
-        let mut failed = |seed: String, error| {
-            first_error.get_or_insert(AddressError::NoRoute { seed, error });
-        };
         let mut seeds = self.addrs.clone();
         for name in BTreeSet::from_iter(&self.names) {
             let pending = || Err(io::Error::new(ErrorKind::TimedOut, "the lookup is pending"));
             let found = resolved.remove(name).unwrap_or_else(pending);
             match found.and_then(|addrs| reachable(self.bound, addrs)) {
                 Ok(addrs) => seeds.extend(addrs.into_iter().take(ADDRS_PER_NAME_MAX)),
-                Err(error) => failed(name.clone(), error),
+                Err(error) => {
+                    let seed = name.clone();
+                    first_error.get_or_insert(AddressError::NoRoute { seed, error });
+                }
             }
         }
+        self.select(seeds, first_error)
+    }
+
+    /// Repeats the detection for the seed addresses that a running node knows, without a lookup.
+    pub(super) fn repeat(&self, mut seeds: Vec<SocketAddr>) -> Option<IpAddr> {
+        // A node may use the hints as seeds too, but they remain a fallback.
+        seeds.retain(|seed| self.addrs.contains(seed) || !self.hints.contains(seed));
+        // A name that has not resolved must not be mistaken for the absence of seeds.
+        let unresolved = self.names.first().map(|name| AddressError::NoRoute {
+            seed: name.clone(),
+            error: ErrorKind::NotFound.into(),
+        });
+        self.select(seeds, unresolved).ok()
+    }
+
+    /// Returns the source address that all routes to `seeds` share. `first_error` is that of a seed
+    /// name without an address.
+    fn select(
+        &self,
+        mut seeds: Vec<SocketAddr>,
+        mut first_error: Option<AddressError>,
+    ) -> Result<IpAddr, AddressError> {
         // Many hosts resolve their own name to loopback.
         seeds.retain(|seed| !seed.ip().to_canonical().is_loopback());
         let mut sources = BTreeSet::new();
-        for seed in &seeds {
-            match source_ip(self.bound.ip(), *seed) {
+        let mut listed = BTreeSet::new();
+        for seed in seeds {
+            match source_ip(self.bound.ip(), seed) {
+                Ok(ip) if ip == seed.ip() => drop(listed.insert(stable(ip, true))),
                 Ok(ip) => drop(sources.insert(ip)),
-                Err(error) => failed(seed.to_string(), error),
+                Err(error) => {
+                    let seed = seed.to_string();
+                    first_error.get_or_insert(AddressError::NoRoute { seed, error });
+                }
             }
         }
         // Peers that share the seed list expect this host at the address that the list names.
-        let is_seed = |ip: &IpAddr| seeds.iter().any(|seed| seed.ip() == *ip);
-        if sources.iter().any(is_seed) {
-            sources.retain(is_seed);
-        }
+        let sources = match listed.is_empty() {
+            true => sources.into_iter().map(|ip| stable(ip, false)).collect(),
+            false => listed,
+        };
         if sources.is_empty()
             && let Some(ip) = self.hinted_source()
         {
@@ -138,7 +165,7 @@ impl Detection {
         let hints = self.hints.iter();
         let mut sources = hints.filter_map(|hint| source_ip(self.bound.ip(), *hint).ok());
         let first = sources.next()?;
-        sources.all(|ip| ip == first).then_some(first)
+        sources.all(|ip| ip == first).then(|| stable(first, false))
     }
 }
 
@@ -148,7 +175,9 @@ fn source_ip(wildcard: IpAddr, seed: SocketAddr) -> io::Result<IpAddr> {
     socket.connect(seed)?;
     let source = socket.local_addr()?;
     // Until an interface is configured, the system falls back to link-local or loopback addresses.
-    if advertised(source, None).is_err() || source.ip().is_loopback() {
+    let is_link_local = |addr| matches!(addr, SocketAddr::V4(addr) if addr.ip().is_link_local());
+    let is_fallback = source.ip().is_loopback() || is_link_local(source) && !is_link_local(seed);
+    if is_fallback || advertised(source, None).is_err() {
         let problem = format!("its route starts at {}", source.ip());
         return Err(io::Error::new(ErrorKind::AddrNotAvailable, problem));
     }
