@@ -44,15 +44,14 @@ fn install(format: LogFormat, default: &str) {
         Err(problem) => (EnvFilter::new("info"), Some(problem)),
     };
     let is_terminal = io::stderr().is_terminal();
-    let output = Output::detect();
     let lines = fmt::layer()
-        .with_writer(output)
+        .with_writer(Output)
         .with_target(false)
         // Reporting a broken stderr on stderr would panic.
         .log_internal_errors(false);
     let lines = match format {
         // The journal has its own timestamps.
-        LogFormat::Text if output.is_journal => lines.without_time().with_ansi(false).boxed(),
+        LogFormat::Text if is_journal() => lines.without_time().with_ansi(false).boxed(),
         LogFormat::Text => {
             let time = if is_terminal { Time::OfDay } else { Time::Full };
             let colour = is_terminal && wants_colour() && enable_escape_codes();
@@ -76,60 +75,50 @@ fn install(format: LogFormat, default: &str) {
 
 /// Writes a fatal error to stderr. If that is closed, the exit code still reports the failure.
 pub(crate) fn print_error(message: impl Display) {
-    let _ = writeln!(Output::detect().start_line(Level::ERROR), "{message}");
+    let _ = writeln!(start_line(Level::ERROR), "{message}");
 }
 
-/// Returns whether stderr leads to the systemd journal.
+/// Returns whether stderr leads to the systemd journal. `JOURNAL_STREAM` alone does not tell,
+/// because a redirected child process inherits it too.
+#[cfg(unix)]
 pub(crate) fn is_journal() -> bool {
-    Output::detect().is_journal
-}
-
-/// Stderr, with a syslog priority before each line if it leads to the systemd journal.
-#[derive(Clone, Copy)]
-struct Output {
-    is_journal: bool,
-}
-
-impl Output {
-    /// Compares stderr with `JOURNAL_STREAM`, which a redirected child process inherits too.
-    #[cfg(unix)]
-    fn detect() -> Self {
+    std::env::var("JOURNAL_STREAM").is_ok_and(|journal| {
         let file = nix::sys::stat::fstat(io::stderr());
-        let stream = file.map(|file| format!("{}:{}", file.st_dev, file.st_ino));
-        let journal = std::env::var("JOURNAL_STREAM");
-        let is_journal = stream.is_ok_and(|stream| journal == Ok(stream));
-        Self { is_journal }
-    }
-
-    #[cfg(not(unix))]
-    const fn detect() -> Self {
-        Self { is_journal: false }
-    }
-
-    /// Returns a writer for one line. It is buffered, because handlers write to the same stream.
-    fn start_line(self, level: Level) -> BufWriter<Stderr> {
-        let mut line = BufWriter::new(io::stderr());
-        if self.is_journal {
-            let _ = line.write_all(match level {
-                Level::ERROR => b"<3>",
-                Level::WARN => b"<4>",
-                Level::INFO => b"<6>",
-                _ => b"<7>",
-            });
-        }
-        line
-    }
+        file.is_ok_and(|file| journal == format!("{}:{}", file.st_dev, file.st_ino))
+    })
 }
+
+#[cfg(not(unix))]
+pub(crate) const fn is_journal() -> bool {
+    false
+}
+
+/// Returns a writer for one line on stderr, which starts with its syslog priority in the journal.
+/// It is buffered, because handlers write to the same stream.
+fn start_line(level: Level) -> BufWriter<Stderr> {
+    let mut line = BufWriter::new(io::stderr());
+    if is_journal() {
+        let _ = line.write_all(match level {
+            Level::ERROR => b"<3>",
+            Level::WARN => b"<4>",
+            Level::INFO => b"<6>",
+            _ => b"<7>",
+        });
+    }
+    line
+}
+
+struct Output;
 
 impl MakeWriter<'_> for Output {
     type Writer = BufWriter<Stderr>;
 
     fn make_writer(&self) -> Self::Writer {
-        self.start_line(Level::INFO)
+        start_line(Level::INFO)
     }
 
     fn make_writer_for(&self, metadata: &Metadata<'_>) -> Self::Writer {
-        self.start_line(*metadata.level())
+        start_line(*metadata.level())
     }
 }
 

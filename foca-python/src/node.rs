@@ -44,9 +44,8 @@ const DEFUNCT: &str = "this node is defunct: another process uses or spoofs its 
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Node {
     handle: Handle,
-    /// The advertised address.
-    #[pyo3(get)]
-    addr: String,
+    /// The address that was advertised at startup.
+    first_addr: SocketAddr,
     /// Device and inode of the sockets and the lock file, so that a forked child can close its
     /// copies.
     #[pyo3(get)]
@@ -130,12 +129,22 @@ impl Node {
         let (handle, lifecycle) = started.map_err(arguments::start_error)?;
         Ok(Self {
             handle,
-            addr: addr.to_string(),
+            first_addr: addr,
             files,
             listener,
             log: Py::new(py, log)?,
             lifecycle,
         })
+    }
+
+    /// The advertised address, which can change until a peer has responded.
+    #[getter]
+    fn addr(&self) -> String {
+        // In a forked child, the node's lock may be held forever.
+        match self.lifecycle.check_process() {
+            Ok(()) => self.handle.identity().socket_addr().to_string(),
+            Err(_) => self.first_addr.to_string(),
+        }
     }
 
     /// Returns whether `file` is a TCP connection that this node has accepted. A forked child must

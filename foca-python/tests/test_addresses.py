@@ -68,6 +68,20 @@ except KeyboardInterrupt:
     assert program.wait(20) == 7
 
 
+def test_detected_address_follows_the_routes(host: Callable[[str], Program]) -> None:
+    program = host("""
+import subprocess
+
+subprocess.run("ip route add default dev eth0".split(), check=True)
+with blocking.join("0.0.0.0", seeds=["10.2.0.9"], join_timeout=0) as node:
+    assert node.addr == "10.0.0.5:7946"
+    subprocess.run("ip route add 10.2.0.0/24 dev eth1".split(), check=True)
+    while node.addr != "10.1.0.5:7946":
+        time.sleep(0.05)
+""")
+    assert program.wait(20) == 0
+
+
 def test_advertised_address_is_used(host: Callable[[str], Program]) -> None:
     program = host("""
 with blocking.join("0.0.0.0:0", advertise="127.0.0.1:0") as node:

@@ -13,6 +13,7 @@ use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
 use crate::crypto::config::EnvelopeConfig;
+use crate::join::address_watch::AddressProbe;
 use crate::join::announcer::Announcer;
 use crate::join::progress::JoinProgress;
 use crate::join::resolver::Resolver;
@@ -64,6 +65,8 @@ pub(crate) struct CommonConfig<I: Identity, C> {
     /// `seed_names`.
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     pub(crate) resolver: Resolver,
+    /// Set by [`Addresses`](crate::Addresses), whose nodes run on this host's network.
+    pub(crate) address_probe: Option<AddressProbe<I>>,
     pub(crate) seed_period: Duration,
     pub(crate) join_timeout: Duration,
     pub(crate) retention: Retention,
@@ -88,6 +91,7 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
             seed_names: Vec::new(),
             addr_of: None,
             resolver: Resolver::default(),
+            address_probe: None,
             seed_period: SEED_PERIOD_DEFAULT,
             join_timeout: JOIN_TIMEOUT_DEFAULT,
             retention: Retention::default(),

@@ -42,12 +42,13 @@ pub fn start<I: Addressable, C: Codec<I>, B: Broadcasts<I>, T: Io<Endpoint<I>>>(
     let now = io.now();
     let events_max = config.common.events_max;
     let resolver = config.common.resolver.clone();
+    let address_probe = config.common.address_probe.clone();
     let retention = config.common.retention;
     let engine = Engine::new(Node::new(config, now)?, retention, now);
     let shared = Shared::new(engine, events_max, io.clock(), io.metrics());
     Ok((
         Handle::new(shared.clone()),
-        Driver::new(shared, io, resolver),
+        Driver::new(shared, io, resolver, address_probe),
     ))
 }
 

@@ -48,7 +48,10 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     Files::probe(options, &startup.state)?;
     // Build a node, because only a node checks that the name and all tags fit the size limit.
     let config = startup
-        .node_config(options, advertised.unwrap_or(UNDETECTED))
+        .configure(
+            options,
+            addresses.node_config(advertised.unwrap_or(UNDETECTED)),
+        )
         .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
     if secret.is_none() {

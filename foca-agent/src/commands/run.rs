@@ -75,8 +75,8 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
     };
     // Bind the listeners only now, so that clients fail instead of hanging during that wait.
     let listeners = Listeners::bind(options, bound).map_err(locate)?;
-    let config = addresses
-        .add_seeds(startup.node_config(options, addr))
+    let config = startup
+        .configure(options, addresses.node_config(addr))
         .seeds(saved_peers.iter().copied());
     let files = Files::create(options, addr, &startup.state, startup.owner)?;
 

@@ -77,7 +77,8 @@ pub(crate) fn unusable(error: AddressError) -> Failure {
 /// their own name to a loopback address.
 pub(crate) fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
     let is_every_address = bound.ip().is_unspecified() && seed.port() == bound.port();
-    seed == bound || (is_every_address && seed.ip().is_loopback())
+    let is_loopback = seed.ip().is_loopback() && seed.is_ipv4() == bound.is_ipv4();
+    seed == bound || (is_every_address && is_loopback)
 }
 
 /// Returns whether this host has the IP address of `addr`. It finds out by binding an ephemeral

@@ -19,8 +19,7 @@ pub(crate) struct Addresses {
     inner: foca_runtime_tokio::Addresses,
     /// The address to bind, or the socket's local address once it is bound.
     local: SocketAddr,
-    /// The seeds, excluding SRV names. If this node's own address is among them, it is removed once
-    /// the socket is bound.
+    /// The seeds, excluding SRV names and this node's own address.
     seeds: Vec<Seed>,
     srv_seeds: Vec<String>,
 }
@@ -45,11 +44,15 @@ impl Addresses {
                 seeds.push(address::seed(ANNOUNCE, text)?);
             }
         }
-        let inner = inner
-            .seed_names(&srv_seeds)
-            .seeds(seeds.iter().map(Seed::to_string))
-            .map_err(unusable)?;
-        let local = inner.bind_addr().map_err(unusable)?;
+        let inner = inner.seed_names(&srv_seeds);
+        let with_seeds = |seeds: &[Seed]| inner.clone().seeds(seeds.iter().map(Seed::to_string));
+        let local = with_seeds(&seeds).and_then(|all| all.bind_addr());
+        let local = local.map_err(unusable)?;
+        seeds.retain(|seed| {
+            seed.addr()
+                .is_none_or(|addr| !address::is_local(addr, local))
+        });
+        let inner = with_seeds(&seeds).map_err(unusable)?;
         Ok(Self {
             inner: inner.resolver(move |seed| srv::resolve(seed, local)),
             local,
@@ -93,39 +96,27 @@ impl Addresses {
     }
 
     /// Binds and returns the node's sockets. Also validates the advertised address and the seeds
-    /// against the bound address, and removes this node's own address from the seeds.
+    /// against the bound address.
     pub(crate) fn bind(&mut self, transports: Transports) -> Result<TokioSockets, Failure> {
         let (socket, bound) = bind_to(self.local, transports)?;
         self.local = bound;
         self.inner.check(bound).map_err(unusable)?;
-        let is_local = |seed: &Seed| {
-            let addr = seed.addr();
-            addr.is_some_and(|addr| address::is_local(addr, bound))
-        };
-        self.seeds.retain(|seed| !is_local(seed));
         Ok(socket)
     }
 
     /// Returns the address to advertise to peers. If that address has to be detected from the
     /// routing table, waits until there is a route to a seed or to one of the `saved_peers`.
     pub(crate) async fn advertised(
-        &self,
+        &mut self,
         saved_peers: &[SocketAddr],
     ) -> Result<SocketAddr, Failure> {
-        let inner = self.inner.clone().route_hints(saved_peers.iter().copied());
-        inner.advertised(self.local).await.map_err(unusable)
+        self.inner = self.inner.clone().route_hints(saved_peers.iter().copied());
+        self.inner.advertised(self.local).await.map_err(unusable)
     }
 
-    /// Adds the seeds to `config`.
-    pub(crate) fn add_seeds(
-        &self,
-        config: NodeConfig<NodeId, PostcardCodec>,
-    ) -> NodeConfig<NodeId, PostcardCodec> {
-        let local = self.local;
-        config
-            .join_through(self.seeds.iter().cloned())
-            .seed_names(&self.srv_seeds)
-            .resolver(move |seed| srv::resolve(seed, local))
+    /// Returns the configuration of a node that advertises `addr` and joins through the seeds.
+    pub(crate) fn node_config(&self, addr: SocketAddr) -> NodeConfig<NodeId, PostcardCodec> {
+        self.inner.clone().node_config(addr)
     }
 }
 

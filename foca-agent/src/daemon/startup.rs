@@ -1,6 +1,5 @@
 //! Startup steps shared by `run` and `run --check`, so that both report the same problems.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 use std::{env, fs};
 
@@ -65,16 +64,15 @@ impl Startup {
         })
     }
 
-    /// Returns the configuration of a node that advertises `addr`. The caller adds the seeds and
-    /// the secret.
-    pub(crate) fn node_config(
+    /// Applies the options, except for the addresses and the secret, to `config`.
+    pub(crate) fn configure(
         &self,
         options: &AgentOptions,
-        addr: SocketAddr,
+        config: NodeConfig<NodeId, PostcardCodec>,
     ) -> NodeConfig<NodeId, PostcardCodec> {
         let mut meta_settings = MetaSettings::default();
         meta_settings.events_wait = EVENTS_WAIT;
-        let mut config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
+        let mut config = config
             .config(options.protocol())
             .meta_settings(meta_settings)
             .tags(self.layers.merged())

@@ -316,3 +316,88 @@ fn agent_waits_for_a_route_to_a_seed() {
     let command = agent("0.0.0.0 -a slow.test -a seed.test");
     Agent::spawn(command, directory.join("members")).wait_for_file(&[addr("10.1.0.5:7946")]);
 }
+
+#[test]
+fn detection_prefers_addresses_that_last() {
+    if !has_tool("IPv6", &["test", "-e", "/proc/net/if_inet6"])
+        || !is_isolated("addresses::detection_prefers_addresses_that_last")
+    {
+        return;
+    }
+    let directory = directory("lasting-addresses");
+    let chosen = |line, bound, advertised| assert_chosen(&directory, line, bound, advertised);
+    let any = "0.0.0.0:7946";
+    run(&interface("eth0", "169.254.7.7/16"));
+    run("ip route add default dev eth0");
+    let (_, report) = outcome("0.0.0.0 -a 10.1.0.9 --check");
+    assert!(report.contains("would wait"), "{report}");
+    chosen("0.0.0.0 -a 169.254.7.9", any, "169.254.7.7:7946");
+
+    run("ip addr flush dev eth0 && ip addr add 10.1.0.100/32 dev eth0");
+    chosen("0.0.0.0 -a 10.1.0.100", any, "10.1.0.100:7946");
+    run("ip addr add 10.1.0.5/24 dev eth0");
+    chosen("0.0.0.0 -a 10.1.0.100", any, "10.1.0.5:7946");
+    chosen("-i eth0", any, "10.1.0.5:7946");
+    chosen("10.1.0.100 -i eth0", "10.1.0.100:7946", "10.1.0.100:7946");
+
+    run("cd /proc/sys/net/ipv6/conf/eth0 && echo 2 >use_tempaddr && echo 0 >accept_dad");
+    run("ip addr add fd00::5/64 dev eth0 mngtmpaddr nodad");
+    wait_until(TIMEOUT, "the route starts at a temporary address", || {
+        let socket = UdpSocket::bind("[::]:0").expect("a socket");
+        socket.connect("[fd00::9]:1").ok()?;
+        let source = socket.local_addr().expect("an address");
+        (source.ip() != addr("[fd00::5]:1").ip()).then_some(())
+    });
+    chosen(":: -a fd00::9", "[::]:7946", "[fd00::5]:7946");
+    chosen("-i fd00::/64", "[::]:7946", "[fd00::5]:7946");
+}
+
+#[test]
+fn detected_address_follows_the_routes_until_a_peer_responds() {
+    if !is_isolated("addresses::detected_address_follows_the_routes_until_a_peer_responds") {
+        return;
+    }
+    let directory = directory("late-network");
+    replace_etc(&directory, "hosts", "10.1.0.1 seed.test\n");
+    run("ip link add lan type bridge && ip link set lan up");
+    let config = directory.join("agent.toml");
+    fs::write(&config, "identity = 'eth0'").expect("a file");
+    let seed = Host::new(&directory, 1, "10.1.0.1/24", "172.17.0.1/16").start(&config);
+
+    run(&interface("uplink", "192.168.1.50/24"));
+    run("ip route add default via 192.168.1.1");
+    let start = |line: &str, file: &str| {
+        let line = format!("{line} --probe-interval 250ms --pause-tolerance 1h");
+        Agent::spawn(agent(&line), directory.join(file))
+    };
+    let line = "0.0.0.0 -a seed.test --name late --handler member-leave=>left";
+    std::env::set_current_dir(&directory).expect("this process runs only this test");
+    let late = start(line, "late");
+    let given = start("-i 192.168.1.50:8000 -a 10.1.0.1", "given");
+    let selected = start("0.0.0.0:8001 -i uplink", "selected");
+    late.wait_for_file(&[addr("192.168.1.50:7946")]);
+
+    run("ip addr add 10.1.0.2/24 dev lan");
+    let members = ["10.1.0.1:7946", "10.1.0.2:7946"].map(addr);
+    seed.wait_for_file(&members);
+    late.wait_for_file(&members);
+    wait_for_text(|| late.log(), "advertising 10.1.0.2:7946 instead of");
+    // The former address is no member, not even a departed one.
+    assert!(!Path::new("left").exists());
+    for log in [late.log(), seed.log()] {
+        let is_phantom = |line: &&String| line.contains("INFO member") && line.contains("192.168.");
+        assert_eq!(log.iter().find(is_phantom), None);
+    }
+
+    run("ip addr flush dev uplink && ip addr add 192.168.1.51/24 dev uplink");
+    selected.wait_for_file(&[addr("192.168.1.51:8001")]);
+    let lost = "no longer has the advertised address";
+    wait_for_text(|| given.log(), &format!("{lost} 192.168.1.50:8000"));
+    given.wait_for_file(&[addr("192.168.1.50:8000")]);
+
+    run("ip addr flush dev lan && ip addr add 10.1.0.3/24 dev lan");
+    wait_for_text(|| late.log(), &format!("{lost} 10.1.0.2:7946"));
+    assert!(!late.file().contains("10.1.0.3"));
+    run("ip addr add 10.1.0.2/24 dev lan");
+    late.wait_for_line("has the advertised address 10.1.0.2:7946 again");
+}

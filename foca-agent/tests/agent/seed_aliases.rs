@@ -1,5 +1,9 @@
 //! Joining through addresses that the seed does not advertise.
 
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::{io, thread};
+
+use crate::addresses::{agent, wait_for_text};
 use crate::harness::{Agent, command, directory};
 use crate::namespace::{is_isolated, run};
 
@@ -35,4 +39,66 @@ fn seed_is_joined_through_any_address_of_its_host() {
             assert!(!log.contains("rejected"), "{log}");
         }
     }
+}
+
+/// The service address in these tests. Its first flow goes to `JOINER`, and later ones to `MEMBER`.
+const SERVICE: &str = "10.96.0.10:7946";
+const JOINER: &str = "10.0.0.1:7946";
+const MEMBER: &str = "10.0.0.2:7946";
+
+fn add_service_addresses() {
+    run("for ip in 10.0.0.1 10.0.0.2 10.96.0.10; do ip addr add $ip/32 dev lo; done");
+}
+
+#[test]
+fn service_address_that_leads_back_is_dialled_again() {
+    if !is_isolated("seed_aliases::service_address_that_leads_back_is_dialled_again") {
+        return;
+    }
+    add_service_addresses();
+    let listener = TcpListener::bind(SERVICE).expect("the port is free in this namespace");
+    thread::spawn(move || {
+        for (index, mut client) in listener.incoming().flatten().enumerate() {
+            let backend = TcpStream::connect(if index == 0 { JOINER } else { MEMBER });
+            let mut backend = backend.expect("both agents listen");
+            thread::spawn(move || {
+                let _ = io::copy(&mut client, &mut backend);
+                backend.shutdown(Shutdown::Both)
+            });
+        }
+    });
+    let directory = directory("service-tcp");
+    let start = |line: &str, file| {
+        let command = agent(&format!("{line} --transport tcp"));
+        Agent::spawn(command, directory.join(file))
+    };
+    let member = start(MEMBER, "member");
+    let joiner = start(&format!("{JOINER} -a {SERVICE}"), "joiner");
+    joiner.wait_for_file(&[joiner.addr, member.addr]);
+}
+
+#[test]
+fn service_address_that_leads_back_over_udp_is_named() {
+    if !is_isolated("seed_aliases::service_address_that_leads_back_over_udp_is_named") {
+        return;
+    }
+    add_service_addresses();
+    let service = UdpSocket::bind(SERVICE).expect("the port is free in this namespace");
+    thread::spawn(move || {
+        let joiner: SocketAddr = JOINER.parse().expect("an address");
+        let mut buffer = [0; 1_500];
+        while let Ok(len) = service.recv(&mut buffer) {
+            let _ = service.send_to(&buffer[..len], joiner);
+        }
+    });
+    let command = agent(&format!("{JOINER} -a {SERVICE} -a {MEMBER}"));
+    let joiner = Agent::spawn(command, directory("service-udp").join("joiner"));
+    wait_for_text(
+        || joiner.log(),
+        &format!("from {SERVICE}: it leads back to this node"),
+    );
+    wait_for_text(
+        || joiner.log(),
+        &format!("from {MEMBER}: no member runs there"),
+    );
 }

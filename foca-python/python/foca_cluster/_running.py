@@ -127,7 +127,7 @@ class RunningNode:
 
     @property
     def addr(self) -> str:
-        """The advertised address."""
+        """The advertised address. A detected one can change until a peer has responded."""
         return self._native.addr
 
     @property

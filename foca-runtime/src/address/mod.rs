@@ -8,6 +8,7 @@ mod route;
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use foca_codec::PostcardCodec;
@@ -17,6 +18,7 @@ use crate::address::interfaces::Selector;
 use crate::address::parse::Advertise;
 use crate::io::advertised_addr::advertised;
 use crate::io::selection::{BoundSockets, Transports};
+use crate::join::address_watch::AddressReport;
 use crate::join::resolver::Resolver;
 use crate::join::seed::PORT_DEFAULT;
 use crate::{NodeConfig, NodeId, Seed};
@@ -53,6 +55,8 @@ pub struct Addresses {
     resolver: Resolver,
     route_timeout: Option<Duration>,
     transports: Transports,
+    /// The address that [`advertised`](Self::advertised) has detected for a wildcard socket.
+    detected: OnceLock<SocketAddr>,
 }
 
 impl Addresses {
@@ -173,12 +177,9 @@ impl Addresses {
                 (selector.select(seed.map(|seed| seed.ip()))?, 0)
             }
         };
-        let ip = match ip {
-            // No other host can use such a member, so its port stays closed to them.
-            _ if ip.to_canonical().is_loopback() => ip,
-            IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
-            IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
-        };
+        // No other host can use a member on loopback, so its port stays closed to them.
+        let is_loopback = ip.to_canonical().is_loopback();
+        let ip = if is_loopback { ip } else { wildcard(ip) };
         let port = if port == 0 { PORT_DEFAULT } else { port };
         Ok(SocketAddr::new(ip, port))
     }
@@ -216,18 +217,30 @@ impl Addresses {
     /// For a wildcard without [`advertise`](Self::advertise), it is the source address of the
     /// routes to the seeds. While no seed resolves or has a route, this logs a warning and retries.
     /// Loopback seeds are skipped. If there are no others, the host must have exactly one address
-    /// besides loopback. Nothing is sent to the seeds.
+    /// besides loopback. Nothing is sent to the seeds. Stable addresses are preferred to temporary
+    /// IPv6 addresses, and to a floating seed address that this host holds.
     ///
     /// # Errors
     ///
     /// Fails like [`check`](Self::check), if several addresses qualify, or after the
     /// [`route_timeout`](Self::route_timeout).
     pub async fn advertised(&self, bound: SocketAddr) -> Result<SocketAddr, AddressError> {
-        if let Some(addr) = self.check(bound)? {
-            return Ok(addr);
+        let advertised = match self.check(bound)? {
+            Some(addr) => addr,
+            None => {
+                let ip = self.detection(bound).run(self.resolver.clone()).await?;
+                SocketAddr::new(ip, bound.port())
+            }
+        };
+        if bound.ip().is_unspecified() && !matches!(self.advertise, Some(Advertise::Addr(_))) {
+            self.detected.get_or_init(|| advertised);
         }
+        Ok(advertised)
+    }
+
+    fn detection(&self, bound: SocketAddr) -> route::Detection {
         let hosts = self.seeds.iter().filter(|seed| seed.addr().is_none());
-        let detection = route::Detection {
+        route::Detection {
             bound,
             addrs: self.seeds.iter().filter_map(Seed::addr).collect(),
             names: hosts
@@ -236,19 +249,49 @@ impl Addresses {
                 .collect(),
             hints: self.route_hints.clone(),
             timeout: self.route_timeout,
-        };
-        let ip = detection.run(self.resolver.clone()).await?;
-        Ok(SocketAddr::new(ip, bound.port()))
+        }
+    }
+
+    /// Repeats the detection that found `former`, without waiting. Returns `None` if that fails.
+    fn detect_again(&self, former: SocketAddr, seeds: Vec<SocketAddr>) -> Option<SocketAddr> {
+        let bound = SocketAddr::new(wildcard(former.ip()), former.port());
+        let by_route = || Some((self.detection(bound).repeat(seeds)?, bound.port()).into());
+        self.check(bound).ok()?.or_else(by_route)
     }
 
     /// Returns the configuration of a node that starts now, advertises `addr` and joins through
     /// these seeds.
+    ///
+    /// If [`advertised`](Self::advertised) has detected `addr` for a wildcard socket, the node
+    /// repeats the detection until a peer has reached it, and adopts the result. Otherwise the
+    /// address never changes, and the node logs a warning if the host loses it.
     pub fn node_config(self, addr: SocketAddr) -> NodeConfig<NodeId, PostcardCodec> {
-        let resolver = self.resolver;
-        NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
-            .join_through(self.seeds)
-            .seed_names(self.seed_names)
-            .resolver(move |name| resolver.resolve(name))
+        let resolver = self.resolver.clone();
+        let mut config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
+            .join_through(self.seeds.clone())
+            .seed_names(&self.seed_names)
+            .resolver(move |name| resolver.resolve(name));
+        let probe = move |id: &NodeId, seeds: Option<Vec<SocketAddr>>| {
+            let seeds = seeds.filter(|_| self.detected.get() == Some(&addr));
+            let detected = seeds.and_then(|seeds| self.detect_again(addr, seeds));
+            let moved = detected.filter(|addr| *addr != id.socket_addr());
+            AddressReport {
+                is_assigned: route::is_assigned(id.socket_addr().ip()),
+                moved: moved.map(|addr| NodeId::new(addr, id.generation())),
+            }
+        };
+        if !addr.ip().is_loopback() {
+            config.common.address_probe = Some(Arc::new(probe));
+        }
+        config
+    }
+}
+
+/// Returns the wildcard address in the family of `ip`.
+const fn wildcard(ip: IpAddr) -> IpAddr {
+    match ip {
+        IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+        IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
     }
 }
 

@@ -184,6 +184,14 @@ fn source_ip(wildcard: IpAddr, seed: SocketAddr) -> io::Result<IpAddr> {
     Ok(source.ip())
 }
 
+/// Returns whether this host has the address `ip`. Binding alone would not tell, because
+/// `ip_nonlocal_bind` allows any address.
+pub(super) fn is_assigned(ip: IpAddr) -> bool {
+    use ErrorKind::{AddrNotAvailable, NetworkUnreachable};
+    let outcome = UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect(socket.local_addr()?));
+    !outcome.is_err_and(|error| matches!(error.kind(), AddrNotAvailable | NetworkUnreachable))
+}
+
 /// A one-shot timer on its own thread, because no executor's timers are available before the node
 /// has started.
 struct Timer(Watch<bool>);

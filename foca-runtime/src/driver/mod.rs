@@ -20,6 +20,7 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 use crate::driver::poll::{IoLoop, POLL_TIME_MAX, Work};
 use crate::driver::shared::Shared;
 use crate::io::adapter::Io;
+use crate::join::address_watch::AddressProbe;
 use crate::join::resolver::Resolver;
 use crate::{Addressable, Endpoint, NodeId};
 
@@ -76,9 +77,19 @@ pub struct Driver<
 }
 
 impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
-    pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
+    pub(crate) fn new(
+        shared: Arc<Shared<I, C, B>>,
+        io: T,
+        resolver: Resolver,
+        address_probe: Option<AddressProbe<I>>,
+    ) -> Self {
         Self {
-            io_loop: Some(IoLoop::new(Arc::clone(&shared), io, resolver)),
+            io_loop: Some(IoLoop::new(
+                Arc::clone(&shared),
+                io,
+                resolver,
+                address_probe,
+            )),
             shared,
         }
     }

@@ -14,6 +14,7 @@ use crate::io::adapter::Io;
 use crate::io::send_grace::SendGrace;
 use crate::io::socket_error::SocketError;
 use crate::io::transport::PeerBlocked;
+use crate::join::address_watch::AddressProbe;
 use crate::join::resolver::{Lookup, Resolver};
 use crate::log_throttle::LogThrottle;
 use crate::node::leave::Stage;
@@ -71,6 +72,7 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     /// The total time that the machine had been suspended as of the previous check.
     suspended: Duration,
     lookup: Lookup,
+    address_probe: Option<AddressProbe<I>>,
 }
 
 /// The progress made by a step or round of the I/O loop.
@@ -90,7 +92,12 @@ pub(crate) enum Work {
 }
 
 impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
-    pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
+    pub(crate) fn new(
+        shared: Arc<Shared<I, C, B>>,
+        io: T,
+        resolver: Resolver,
+        address_probe: Option<AddressProbe<I>>,
+    ) -> Self {
         let cuts_off = io.cuts_off();
         let mut state = shared.lock();
         state.engine.node.expect_refusals();
@@ -118,6 +125,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             receive_error_log: LogThrottle::default(),
             stall_log: LogThrottle::default(),
             lookup: Lookup::new(resolver),
+            address_probe,
         }
     }
 
@@ -143,6 +151,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             has_progressed = true;
         }
         let names = state.engine.node.poll_lookup();
+        let address_check = state.engine.node.poll_address_check();
 
         let (mut state, sent) = self.send(cx, &shared, state);
         work = work.max(sent);
@@ -167,6 +176,12 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         if let Some(names) = names {
             let delayed = self.lookup.start(names);
             shared.lock().stats.lookups_delayed += delayed as u64;
+            work = work.max(Work::Done);
+        }
+        if let (Some((id, seeds)), Some(probe)) = (address_check, &self.address_probe) {
+            let report = probe(&id, seeds);
+            let (mut state, now) = shared.lock_at(self.io.now());
+            state.engine.node.handle_address_report(now, report);
             work = work.max(Work::Done);
         }
         work = work.max(self.receive_icmp_errors(cx));

@@ -6,9 +6,11 @@ use std::collections::VecDeque;
 use std::io;
 use std::marker::PhantomData;
 use std::net::SocketAddr;
+use std::slice;
 
 use foca_core::{Broadcasts, Codec, Foca, Instant, Status};
 
+use crate::join::progress::Cause;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
 use crate::join::schedule::{SEEDS_PER_ROUND_MAX, SeedSchedule};
 use crate::join::seed::SeedStatus;
@@ -265,6 +267,20 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             && self.schedule.iter().any(|seed| seed == alias)
             && self.schedule.unresolved().next().is_none()
             && self.schedule.iter().all(|seed| self.is_self(foca, seed))
+    }
+
+    /// Returns why the seed with this address or name does not respond.
+    pub(crate) fn cause(&self, foca: &Foca<I, C, B>, seed: &str) -> Cause {
+        let own = foca.identity().addr();
+        let is_looped = |addr: &I::Addr| addr != own && self.schedule.resolve(addr) == own;
+        let is_seed = |addr: &&I::Addr| addr.to_endpoint().to_string() == seed;
+        let named = self.schedule.names().find(|(name, _)| *name == seed);
+        let addr = self.schedule.addrs().find(is_seed).map(slice::from_ref);
+        match named.map(|(_, addrs)| addrs).or(addr) {
+            Some([]) => Cause::Unresolved,
+            Some(addrs) if addrs.iter().all(is_looped) => Cause::Looped,
+            Some(_) | None => Cause::Unknown,
+        }
     }
 
     /// Warns about seeds whose advertised address does not respond.

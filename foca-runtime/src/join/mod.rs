@@ -1,5 +1,6 @@
 //! Seeds, joining and readiness.
 
+pub(crate) mod address_watch;
 pub(crate) mod announcer;
 pub(crate) mod metadata_wait;
 pub(crate) mod progress;

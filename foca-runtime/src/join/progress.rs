@@ -1,7 +1,7 @@
 //! Join progress tracking, and warnings about unresponsive seeds.
 
 use std::collections::BTreeSet;
-use std::fmt::{Arguments, Display};
+use std::fmt::Display;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status, Wire};
@@ -21,6 +21,16 @@ const CHECK_PERIOD: Duration = Duration::from_millis(50);
 /// Bounds of the interval between warnings about unresponsive seeds.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 const INTERVAL_MAX: Duration = Duration::from_secs(600);
+
+/// Why a seed does not respond.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Cause {
+    Unknown,
+    /// Its name has no usable address.
+    Unresolved,
+    /// Join requests to it come back to this node.
+    Looped,
+}
 
 /// The progress of a node from startup to readiness.
 pub(crate) struct JoinProgress {
@@ -236,40 +246,39 @@ impl JoinProgress {
     }
 
     /// Logs that no seed responds, if a warning is due, and returns whether it did. `addr` is the
-    /// advertised address of this node, and `is_unresolved` tells which seeds have no address.
+    /// advertised address of this node, and `cause` tells why a seed does not respond.
     pub(crate) fn warn(
         &mut self,
         now: Instant,
         addr: impl Display,
-        is_unresolved: &dyn Fn(&String) -> bool,
+        cause: &dyn Fn(&str) -> Cause,
     ) -> bool {
         if self.due.is_none_or(|due| now < due) {
             return false;
         }
         let waited = now.duration_since(self.since);
-        let (unresolved, contacted): (Vec<_>, Vec<_>) =
-            self.seeds.iter().cloned().partition(is_unresolved);
-        let warn = |seeds: &[String], cause: Arguments<'_>| {
-            tracing::warn!(
-                "no answer for {} s from {}: {cause}; if this is the first member, all is well",
-                waited.as_secs(),
-                list_seeds(seeds)
-            );
-        };
-        // A node without seeds has contacted its saved members.
-        if !contacted.is_empty() || self.seeds.is_empty() {
-            warn(
-                &contacted,
-                format_args!(
+        for kind in [Cause::Unknown, Cause::Unresolved, Cause::Looped] {
+            let mut seeds = self.seeds.clone();
+            seeds.retain(|seed| cause(seed) == kind);
+            // A node without seeds has contacted its saved members.
+            if seeds.is_empty() && (kind != Cause::Unknown || !self.seeds.is_empty()) {
+                continue;
+            }
+            let explanation = match kind {
+                Cause::Unknown => &format!(
                     "no member runs there, it has another secret or cluster name, it uses another transport, it runs \
                      version 0.1.0 and advertises another address, or it cannot send to our address {addr}"
                 ),
-            );
-        }
-        if !unresolved.is_empty() {
-            warn(
-                &unresolved,
-                format_args!("name resolution has found no usable address"),
+                Cause::Unresolved => "name resolution has found no usable address",
+                Cause::Looped => {
+                    "it leads back to this node, and a load balancer or service address keeps doing so over UDP: \
+                     use the members' own addresses as seeds, such as those of a headless service"
+                }
+            };
+            tracing::warn!(
+                "no answer for {} s from {}: {explanation}; if this is the first member, all is well",
+                waited.as_secs(),
+                list_seeds(&seeds)
             );
         }
         self.due = Some(now + waited.clamp(INTERVAL_MIN, INTERVAL_MAX));

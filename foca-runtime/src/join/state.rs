@@ -4,6 +4,7 @@ use foca_core::{Broadcasts, Codec, Evidence, Foca, Instant, JoinSignal, Status};
 use foca_meta::Meta;
 
 use crate::Addressable;
+use crate::join::address_watch::AddressWatch;
 use crate::join::announcer::Announcer;
 use crate::join::progress::{JoinProgress, Missing};
 use crate::join::readiness::{Readiness, list_seeds};
@@ -12,14 +13,16 @@ use crate::join::redirects::RedirectLog;
 pub(crate) struct Join<I: Addressable, C, B> {
     pub(crate) announcer: Announcer<I, C, B>,
     pub(crate) progress: JoinProgress,
+    pub(crate) address_watch: AddressWatch,
     redirect_log: RedirectLog<I>,
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
-    pub(crate) const fn new(announcer: Announcer<I, C, B>, progress: JoinProgress) -> Self {
+    pub(crate) fn new(announcer: Announcer<I, C, B>, progress: JoinProgress) -> Self {
         Self {
             announcer,
             progress,
+            address_watch: AddressWatch::default(),
             redirect_log: RedirectLog::new(),
         }
     }
@@ -42,6 +45,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
             && evidence.is_some_and(|evidence| !evidence.is_unverified && !evidence.may_be_replayed)
         {
             self.announcer.awaits_contact = false;
+            self.address_watch.is_final = true;
         }
         if evidence.is_some_and(|evidence| evidence.has_same_members) {
             self.progress.on_agreed(now);
@@ -155,12 +159,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         if !self.progress.is_ready() {
             self.update_readiness(now, foca, meta);
         }
-        let schedule = &self.announcer.schedule;
-        let is_unresolved = |seed: &String| schedule.unresolved().any(|name| name == seed);
-        if self
-            .progress
-            .warn(now, foca.identity().endpoint(), &is_unresolved)
-        {
+        self.address_watch.handle_timeout(now, foca.config());
+        let cause = |seed: &str| self.announcer.cause(foca, seed);
+        if self.progress.warn(now, foca.identity().endpoint(), &cause) {
             self.announcer.warn_about_aliases(foca);
         }
         self.progress.schedule_check(now);

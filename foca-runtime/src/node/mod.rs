@@ -66,7 +66,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         config.warn();
         let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
         let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
-        let joining = config.take_join(now, random_seed);
+        let mut joining = config.take_join(now, random_seed);
+        joining.address_watch.next_check = config.address_probe.is_some().then_some(now);
         let (envelope, encryption) = config.envelope_config.build(now)?;
         let setup = Setup {
             identity: config.identity,
@@ -232,7 +233,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     ///
     /// See [`IdentityError`].
     pub fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
+        let is_move = next.addr() != self.identity().addr();
         self.foca.set_identity(now, next)?;
+        self.joining.address_watch.is_final |= is_move;
         let was_flushing = self.leaving.is_flushing();
         self.leaving.stage = Stage::Staying;
         // A leave notice of the previous identity may still be blocked on the socket.
@@ -353,6 +356,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             self.meta().and_then(|meta| meta.poll_timeout()),
             self.joining.announcer.schedule.poll_timeout(),
             self.joining.progress.poll_timeout(),
+            self.joining.address_watch.next_check,
             self.diagnostics.poll_timeout(&self.extension),
         ];
         deadlines.into_iter().flatten().min()

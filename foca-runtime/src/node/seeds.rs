@@ -1,13 +1,14 @@
-//! The [`Node`] methods for seeds and readiness.
+//! The [`Node`] methods for seeds, the advertised address and readiness.
 
 use std::io;
 use std::net::SocketAddr;
 
-use foca_core::{AnnounceError, Broadcasts, Codec, Instant};
+use foca_core::{AnnounceError, Broadcasts, Codec, Instant, Status};
 
+use crate::join::address_watch::AddressReport;
 use crate::join::progress::JoinProgress;
 use crate::node::Node;
-use crate::{Addressable, Readiness, SeedStatus};
+use crate::{Address as _, Addressable, Readiness, SeedStatus};
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Sends one join request to an address, without retrying.
@@ -64,6 +65,45 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.joining
             .announcer
             .handle_lookup(now, &mut self.foca, name, found)
+    }
+
+    /// Returns the arguments for an [`AddressProbe`](crate::join::address_watch::AddressProbe), if
+    /// one is due.
+    pub(crate) fn poll_address_check(&mut self) -> Option<(I, Option<Vec<SocketAddr>>)> {
+        self.joining.address_watch.poll_check().then(|| {
+            let seeds = self.joining.announcer.schedule.iter();
+            let seeds = seeds.filter_map(|seed| seed.to_socket_addr());
+            (
+                self.identity().clone(),
+                self.may_move().then(|| seeds.collect()),
+            )
+        })
+    }
+
+    /// Adopts a newly detected address, or else logs whether the advertised one was lost.
+    pub(crate) fn handle_address_report(&mut self, now: Instant, report: AddressReport<I>) {
+        let former = self.identity().endpoint();
+        if let Some(next) = report.moved.filter(|_| self.may_move())
+            && self.set_identity(now, next).is_ok()
+        {
+            let addr = self.identity().endpoint();
+            tracing::warn!(
+                "advertising {addr} instead of {former}, because the network has changed"
+            );
+            self.joining.address_watch.on_moved();
+            let status = self.joining.announcer.status(&self.foca);
+            self.joining.announcer.schedule.retry_now(now, status);
+        } else {
+            self.joining
+                .address_watch
+                .on_checked(former, report.is_assigned);
+        }
+    }
+
+    fn may_move(&self) -> bool {
+        // A new identity would cancel a leave.
+        let is_member = matches!(self.status(), Status::Alone | Status::Joined);
+        is_member && !self.leaving.is_flushing() && !self.joining.address_watch.is_final
     }
 
     /// Re-evaluates readiness, and starts the periodic check if the node is not ready.
