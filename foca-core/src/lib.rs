@@ -36,12 +36,14 @@ mod sync;
 mod time;
 mod wire;
 
-pub use broadcast::{Accepted, Broadcasts, NoBroadcasts, Verdict};
+pub use broadcast::{Accepted, Broadcasts, NoBroadcasts, TopicVersion, Verdict};
 pub use codec::Codec;
 pub use config::confirmation::Check;
 pub use config::damping::Damping;
 pub use config::detector::{Detector, LocalHealth, MissedNacks};
 pub use config::error::ConfigError;
+#[cfg(not(foca_small))]
+pub use config::migration::MigrationStep;
 pub use config::pace::Pace;
 pub use config::settings::{Accept, Config, Periodic, Rules, Settings, Wire};
 pub use config::size_scaling::Scaled;

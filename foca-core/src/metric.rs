@@ -158,8 +158,16 @@ macro_rules! reasons {
         }
 
         $(#[$counts_doc])+
-        #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+        #[derive(Clone, Copy, Default, Eq, PartialEq)]
         pub struct $counts([u64; $name::EVERY.len()]);
+
+        /// Lists the reasons that have occurred, with their counts.
+        impl core::fmt::Debug for $counts {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                let counts = $name::EVERY.iter().zip(self.0);
+                f.debug_map().entries(counts.filter(|(_, count)| *count > 0)).finish()
+            }
+        }
 
         impl $counts {
             /// Returns the count for one reason.

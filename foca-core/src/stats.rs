@@ -214,6 +214,9 @@ crate::counters! {
         /// Redirects sent in response to an `Announce` for an address that this node does not
         /// advertise.
         pub redirects_sent: u64,
+        /// New custom broadcasts that were not gossiped because a queued one has a greater key. If
+        /// this grows, the key may order unrelated broadcasts: see `TopicVersion`.
+        pub broadcasts_suppressed: u64,
     }
 }
 
@@ -235,6 +238,15 @@ mod tests {
         for (index, reject) in Reject::all().iter().copied().enumerate() {
             assert_eq!(rejects.of(reject), index as u64 + 1);
         }
+    }
+
+    #[test]
+    fn rejects_print_with_their_reasons() {
+        let mut rejects = Rejects::default();
+        for reject in [Reject::WrongWire, Reject::TooLong, Reject::WrongWire] {
+            rejects.count(reject);
+        }
+        assert_eq!(std::format!("{rejects:?}"), "{TooLong: 1, WrongWire: 2}");
     }
 
     #[test]

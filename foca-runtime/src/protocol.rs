@@ -2,10 +2,12 @@
 //!
 //! Most applications need only a [`Config`](crate::Config) preset.
 
+#[cfg(not(foca_small))]
+pub use foca_core::MigrationStep;
 pub use foca_core::{
     Accept, Accepted, Broadcasts, Check, Codec, Damping, Decay, Detector, LocalHealth, Member,
     MissedNacks, NoBroadcasts, Pace, Periodic, Reject, RoundTrip, Rules, Scaled, Settings, Timer,
-    Unsent, Verdict, Wire,
+    TopicVersion, Unsent, Verdict, Wire,
 };
 
 pub use crate::node::Node;

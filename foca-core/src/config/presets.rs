@@ -18,7 +18,7 @@ const TRANSMISSIONS: Scaled<u8> = Scaled {
 ///
 /// The interval grows with the cluster so that the cost of repair stays flat when many members
 /// discover the same missing update.
-const RECONCILIATION_PERIODS: u32 = 5;
+pub(super) const RECONCILIATION_PERIODS: u32 = 5;
 
 /// Anti-entropy rate limit: under 2 Mbit/s, yet enough for a joining node to fetch 10,000 members
 /// in a second.
@@ -35,7 +35,7 @@ const HANDOVER_DELAY: Duration = Duration::from_secs(2);
 
 /// Returns a duration setting that is `value` in a small cluster and grows by `value` with each
 /// tenfold increase in cluster size.
-fn scaled(value: Duration) -> Scaled<Duration> {
+pub(super) fn scaled(value: Duration) -> Scaled<Duration> {
     Scaled {
         least: value,
         per_decade: value,
@@ -250,6 +250,9 @@ impl Config {
     /// It selects `Wire::Foca2`, `Rules::Foca2` and datagrams of up to 1,400 bytes, and disables
     /// `reconciliation` and `extensions`, which that crate lacks. Other settings are unchanged.
     /// Scaled settings match the formulas of that crate's presets, apart from rounding.
+    ///
+    /// The result rejects `Wire::Native`. To migrate to that, use
+    /// [`migration_step`](Self::migration_step).
     #[cfg(not(foca_small))]
     #[must_use]
     pub fn foca2(&self) -> Self {

@@ -141,8 +141,9 @@ impl<T: Types> Machine<T> {
     ) -> bool {
         let sends = self.members.pace().transmissions;
         let broadcasts_max = self.config.broadcasts_max;
-        self.gossip
-            .broadcasts
-            .push(broadcast, key, sends, broadcasts_max)
+        let queue = &mut self.gossip.broadcasts;
+        let is_queued = queue.push(broadcast, key, sends, broadcasts_max);
+        self.stats.broadcasts_suppressed += u64::from(!is_queued);
+        is_queued
     }
 }

@@ -150,23 +150,17 @@ pub(crate) fn take_broadcast<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 mod tests {
     use super::*;
 
-    /// A subject and a version. Only versions of the same subject are comparable.
-    #[derive(PartialEq)]
-    struct Versioned(u8, u8);
-
-    impl PartialOrd for Versioned {
-        fn partial_cmp(&self, other: &Self) -> Option<core::cmp::Ordering> {
-            (self.0 == other.0).then(|| self.1.cmp(&other.1))
-        }
+    const fn key(topic: u8, version: u8) -> crate::TopicVersion<u8, u8> {
+        crate::TopicVersion { topic, version }
     }
 
     #[test]
     fn later_version_replaces_earlier() {
         let mut queue = BroadcastQueue::new();
-        assert!(queue.push(b"a1", Versioned(0, 1), 2, 9));
-        assert!(queue.push(b"b1", Versioned(1, 1), 2, 9));
-        assert!(queue.push(b"a2", Versioned(0, 2), 2, 9));
-        assert!(!queue.push(b"a1", Versioned(0, 1), 2, 9));
+        assert!(queue.push(b"a1", key(0, 1), 2, 9));
+        assert!(queue.push(b"b1", key(1, 1), 2, 9));
+        assert!(queue.push(b"a2", key(0, 2), 2, 9));
+        assert!(!queue.push(b"a1", key(0, 1), 2, 9));
         let mut out = [0; 32];
         let (used, has_more) = queue.write(&mut out, true);
         assert!(!has_more);
@@ -184,12 +178,12 @@ mod tests {
     fn full_queue_drops_the_most_sent() {
         let mut queue = BroadcastQueue::new();
         for subject in 0..3 {
-            assert!(queue.push(&[subject], Versioned(subject, 0), 5, 3));
+            assert!(queue.push(&[subject], key(subject, 0), 5, 3));
             if subject == 0 {
                 queue.write(&mut [0; 3], true);
             }
         }
-        assert!(queue.push(b"x", Versioned(9, 0), 5, 3));
+        assert!(queue.push(b"x", key(9, 0), 5, 3));
         assert_eq!(queue.dropped, 1);
         let mut out = [0; 32];
         let (used, has_more) = queue.write(&mut out, true);
@@ -200,7 +194,7 @@ mod tests {
     #[test]
     fn oversized_broadcast_is_dropped_in_the_end() {
         let mut queue = BroadcastQueue::new();
-        assert!(queue.push(&[7; 40], Versioned(0, 0), 3, 3));
+        assert!(queue.push(&[7; 40], key(0, 0), 3, 3));
         assert_eq!(queue.write(&mut [0; 10], false), (0, true));
         assert!(!queue.is_empty());
         for _ in 0..3 {

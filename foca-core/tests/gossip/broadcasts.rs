@@ -83,6 +83,19 @@ fn policy_validates_local_broadcasts() {
     }
 }
 
+/// Rule: ITEM-2
+#[test]
+fn suppressed_broadcasts_are_counted() {
+    for (policy, suppressed) in [(Policy::ordered(), 2), (Policy::versions(), 0)] {
+        let mut fixture = Fixture::with_broadcasts(&Config::simple(), policy, 1);
+        for item in [[6, 1], [5, 1]] {
+            broadcast(&mut fixture, &item).expect("a valid broadcast");
+        }
+        assert_eq!(fixture.deliver_packet(&gossip_with(&[&[4, 1]])), Ok(()));
+        assert_eq!(fixture.node.stats().broadcasts_suppressed, suppressed);
+    }
+}
+
 /// A broadcast replaces queued broadcasts whose key is less than or equal to its own.
 /// Rule: ITEM-2
 #[test]

@@ -140,5 +140,7 @@ mod tests {
         );
         let foca2 = node().cluster("a").config(Config::lan().foca2());
         says(foca2, "neither");
+        let step_1 = Config::lan().migration_step(foca_core::MigrationStep::AcceptBoth);
+        assert_eq!(unused(&node().cluster("a").config(step_1)), None);
     }
 }

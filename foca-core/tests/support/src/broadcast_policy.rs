@@ -27,6 +27,7 @@ enum Rule {
     Nothing,
     Everything,
     Versions,
+    Ordered,
 }
 
 impl<I> Policy<I> {
@@ -48,6 +49,12 @@ impl<I> Policy<I> {
     /// replaces an earlier version, and version 0 is malformed.
     pub const fn versions() -> Self {
         Self::new(Rule::Versions)
+    }
+
+    /// Creates a policy that orders all broadcasts by their first byte, as a derived `PartialOrd`
+    /// would.
+    pub const fn ordered() -> Self {
+        Self::new(Rule::Ordered)
     }
 }
 
@@ -77,6 +84,7 @@ impl<I: Clone + PartialEq> Broadcasts<I> for Policy<I> {
                 return Verdict::Malformed;
             }
             Rule::Everything => return Verdict::Spread(Version(None, 0)),
+            Rule::Ordered => return Verdict::Spread(Version(Some(0), item[0])),
             Rule::Versions => {}
         }
         self.received.push((item.to_vec(), from.cloned()));
@@ -97,7 +105,7 @@ impl<I: Clone + PartialEq> Broadcasts<I> for Policy<I> {
     fn wants(&self, peer: &I) -> bool {
         match self.rule {
             Rule::Nothing => NoBroadcasts.wants(peer),
-            Rule::Everything | Rule::Versions => !self.opted_out.contains(peer),
+            Rule::Everything | Rule::Versions | Rule::Ordered => !self.opted_out.contains(peer),
         }
     }
 }

@@ -7,7 +7,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use foca_codec::PostcardCodec;
-use foca_core::{Accept, Config, Instant, MAGIC, Rules, State, Wire};
+use foca_core::MigrationStep::{self, AcceptBoth, Complete, NativeRules, SendNative};
+use foca_core::{Config, Instant, MAGIC, State};
 use foca_sim_network::Machine as _;
 
 use crate::support::cluster::{
@@ -30,13 +31,10 @@ struct Migration {
     sent: Rc<Cell<[u64; 2]>>,
 }
 
-/// The settings change made by one migration step.
-type Step = fn(&mut foca_core::Settings);
-
-const ACCEPT_BOTH: Step = |settings| settings.accept = Accept::Both;
-const SEND_NATIVE: Step = |settings| settings.wire = Wire::Native;
-const NATIVE_RULES: Step = |settings| settings.rules = Rules::Native;
-const ACCEPT_OWN: Step = |settings| settings.accept = Accept::Own;
+/// The code in `docs/MIGRATING.md`.
+fn config(step: MigrationStep) -> Config {
+    Config::lan().migration_step(step)
+}
 
 impl Migration {
     fn new(implementations: &[Implementation], seed: u64) -> Self {
@@ -64,8 +62,8 @@ impl Migration {
         self.sent.take()
     }
 
-    fn take(&mut self, step: Step) {
-        self.config = self.config.with(step).expect("a valid configuration");
+    fn take(&mut self, step: MigrationStep) {
+        self.config = self.config.migration_step(step);
     }
 
     /// Runs for `duration`, asserting every 100 ms that all nodes list each other as alive.
@@ -86,7 +84,7 @@ impl Migration {
     }
 
     /// Applies a step to the running nodes, one at a time.
-    fn roll(&mut self, step: Step, pause: Duration) {
+    fn roll(&mut self, step: MigrationStep, pause: Duration) {
         self.take(step);
         for n in 0..MEMBERS {
             let config = self.config.clone();
@@ -210,20 +208,20 @@ fn runtime_migration_keeps_all_members_listed() {
         // The pause between nodes ranges from 100 ms to 3 s.
         let pause = millis(100 + 580 * seed);
         let mut migration = Migration::new(&OURS, seed);
-        migration.roll(ACCEPT_BOTH, pause);
+        migration.roll(AcceptBoth, pause);
         migration.run_checked(seconds(10));
         let [foca2, native] = migration.sent();
         assert!(foca2 > 0 && native == 0);
 
-        migration.roll(SEND_NATIVE, pause);
+        migration.roll(SendNative, pause);
         let [foca2, native] = migration.sent();
         assert!(foca2 > 0 && native > 0, "both formats must be in use");
         migration.run_checked(seconds(10));
         assert_eq!(migration.sent()[0], 0);
 
-        migration.roll(NATIVE_RULES, pause);
+        migration.roll(NativeRules, pause);
         migration.run_checked(seconds(10));
-        migration.roll(ACCEPT_OWN, pause);
+        migration.roll(Complete, pause);
         migration.run_checked(seconds(10));
         assert_eq!(take_events(&mut migration.network), [], "seed {seed}");
         assert_native(&mut migration);
@@ -237,7 +235,7 @@ fn rolling_restart_keeps_running_members_listed() {
         let mut migration = Migration::new(&OURS, seed);
         // From an immediate restart to one that comes after the node was declared down.
         let absence = seconds([0, 1, 3, 15][seed as usize]);
-        for step in [ACCEPT_BOTH, SEND_NATIVE, NATIVE_RULES, ACCEPT_OWN] {
+        for step in [AcceptBoth, SendNative, NativeRules, Complete] {
             migration.take(step);
             migration.restart(Implementation::Ours, absence, seed);
         }
@@ -264,7 +262,7 @@ fn rolling_restart_keeps_running_members_listed() {
 fn mixed_cluster_migrates() {
     for seed in 0..4 {
         let mut migration = Migration::new(&MIXED, seed);
-        migration.roll(ACCEPT_BOTH, seconds(1));
+        migration.roll(AcceptBoth, seconds(1));
         migration.run_checked(seconds(60));
         let [foca2, native] = migration.sent();
         assert!(
@@ -282,10 +280,39 @@ fn mixed_cluster_migrates() {
         );
         assert_no_errors(&migration.network);
         take_events(&mut migration.network);
-        for step in [SEND_NATIVE, NATIVE_RULES, ACCEPT_OWN] {
+        for step in [SendNative, NativeRules, Complete] {
             migration.roll(step, seconds(1));
         }
         assert_eq!(take_events(&mut migration.network), []);
         assert_native(&mut migration);
     }
+}
+
+/// Follows the guide from a cluster of the published crate alone.
+#[test]
+fn guide_migrates_a_published_cluster() {
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/MIGRATING.md");
+    let page = std::fs::read_to_string(page).expect("readable docs/MIGRATING.md");
+    let code = page
+        .split("```")
+        .find_map(|block| block.strip_prefix("rust\n"));
+    assert!(include_str!("migration.rs").contains(code.expect("an example")));
+    let steps = [AcceptBoth, SendNative, NativeRules, Complete];
+    for (step, number) in steps.iter().zip(1..) {
+        assert!(
+            page.contains(&format!("| {number} | `{step:?}` |")),
+            "{step:?}"
+        );
+    }
+
+    let mut migration = Migration::new(&[Implementation::Published; MEMBERS as usize], 0);
+    migration.config = config(AcceptBoth);
+    migration.restart(Implementation::Published, seconds(1), 0);
+    for step in &steps[1..] {
+        migration.config = config(*step);
+        // Long enough to declare a member down if a step made it unreachable.
+        migration.roll(*step, seconds(15));
+    }
+    assert!(migration.config.reconciliation.is_some());
+    assert_native(&mut migration);
 }
