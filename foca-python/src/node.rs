@@ -265,7 +265,7 @@ impl Node {
         if self.lifecycle.is_here() {
             // One poll starts the shutdown, which continues after the future is dropped.
             let _ =
-                pin!(self.handle.shut_down(within)).poll(&mut Context::from_waker(Waker::noop()));
+                pin!(self.handle.leave_gracefully(within)).poll(&mut Context::from_waker(Waker::noop()));
         }
         Ok(())
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A node on smol that prints membership events.
+//! A node on smol that prints membership changes.
 //!
 //! Run it in two terminals:
 //!
@@ -11,41 +11,33 @@
 //! Press Enter to leave the cluster.
 
 use std::error::Error;
-use std::net::SocketAddr;
+use std::io::stdin;
+use std::time::Duration;
 
-use foca_runtime_smol::{Event, NodeConfig, NodeId, PostcardCodec, bind, start};
+use foca_runtime_smol::{Addresses, join};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let addrs: Result<Vec<SocketAddr>, _> = std::env::args().skip(1).map(|a| a.parse()).collect();
-    let addrs = addrs?;
-    let (addr, seeds) = addrs
-        .split_first()
-        .ok_or("usage: smol BIND_ADDR [SEED_ADDR]...")?;
+    smol::block_on(run())
+}
 
-    let io = bind(*addr)?;
-    let id = NodeId::starting_now(io.local_addr()?);
-    let config = NodeConfig::new(id, PostcardCodec)
-        .cluster("demo")
-        .seeds(seeds.iter().copied());
-    let (node, driver) = start(config, io)?;
-    let driver = smol::spawn(driver);
-    println!("{id} is up; press ENTER to leave");
+async fn run() -> Result<(), Box<dyn Error>> {
+    let mut args = std::env::args().skip(1);
+    let bind = args.next().ok_or("usage: smol BIND_ADDR [SEED_ADDR]...")?;
+    let addrs = Addresses::new().bind(&bind)?.seeds(args)?;
+    let (node, _) = join(addrs, |config| config.cluster("demo")).await?;
+    println!("{} is up; press ENTER to leave", node.identity());
 
-    // A handle can be used from any thread.
-    let leaver = node.clone();
-    std::thread::spawn(move || {
-        let _ = std::io::stdin().read_line(&mut String::new());
-        leaver.leave();
-    });
-
-    smol::block_on(async {
-        while let Some(event) = node.next_event().await {
-            println!("{event:?}, {} other members", node.members_count());
-            // A defunct node cannot leave gracefully, because its peers ignore it.
-            if matches!(event, Event::Left | Event::Defunct) {
-                node.stop();
-            }
+    let mut updates = node.watch();
+    smol::spawn(async move {
+        while let Some(update) = updates.next().await {
+            update
+                .changes
+                .iter()
+                .for_each(|change| println!("{change}"));
         }
-        Ok(driver.await?)
     })
+    .detach();
+
+    smol::unblock(|| stdin().read_line(&mut String::new())).await?;
+    Ok(node.leave_gracefully(Duration::from_secs(3)).await?)
 }

@@ -30,8 +30,8 @@ pub fn bind(addr: SocketAddr) -> io::Result<SmolIo> {
 ///
 /// To use your own executor instead, spawn the driver that [`start`](foca_runtime::start) returns.
 ///
-/// The thread returns `Ok` after [`Handle::shut_down`] or [`Handle::stop`], and an error if the
-/// socket fails. Dropping the [`JoinHandle`] leaves it running.
+/// The thread returns `Ok` after [`Handle::leave_gracefully`] or [`Handle::stop`], and an error
+/// if the socket fails. Dropping the [`JoinHandle`] leaves it running.
 ///
 /// # Errors
 ///

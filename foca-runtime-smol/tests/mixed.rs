@@ -40,7 +40,7 @@ fn on_smol(seeds: &[SocketAddr]) -> Handle {
 fn on_a_thread(seeds: &[SocketAddr]) -> Handle {
     let io = foca_runtime_smol::bind(loopback()).expect("a free port");
     let addr = io.local_addr().expect("a bound socket");
-    foca_runtime_smol::spawn_thread(io, config(addr, seeds))
+    foca_runtime_smol::spawn(io, config(addr, seeds))
         .expect("a valid configuration")
         .0
 }
@@ -126,6 +126,6 @@ fn port_is_free_after_shutdown() {
         let io = foca_runtime_smol::bind(addr).expect("the port is free again");
         let (handle, _thread) =
             foca_runtime_smol::spawn(io, config(addr, &[])).expect("a valid configuration");
-        assert!(with_timeout(handle.shut_down(TIMEOUT)));
+        assert!(with_timeout(handle.leave_gracefully(TIMEOUT)).is_ok());
     }
 }

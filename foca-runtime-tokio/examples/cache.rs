@@ -224,6 +224,6 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         client.leave();
     });
     rebalance(&node, &values).await;
-    node.shut_down(Duration::from_secs(3)).await;
+    node.leave_gracefully(Duration::from_secs(3)).await?;
     Ok(())
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A node on tokio that prints membership events.
+//! A node on tokio that prints membership changes.
 //!
 //! Run it in two terminals:
 //!
@@ -11,39 +11,29 @@
 //! Press Enter to leave the cluster.
 
 use std::error::Error;
-use std::net::SocketAddr;
+use std::io::stdin;
+use std::time::Duration;
 
-use foca_runtime_tokio::{Event, NodeConfig, NodeId, PostcardCodec, bind, spawn};
+use foca_runtime_tokio::{Addresses, join};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let addrs: Result<Vec<SocketAddr>, _> = std::env::args().skip(1).map(|a| a.parse()).collect();
-    let addrs = addrs?;
-    let (addr, seeds) = addrs
-        .split_first()
-        .ok_or("usage: tokio BIND_ADDR [SEED_ADDR]...")?;
+    let mut args = std::env::args().skip(1);
+    let bind = args.next().ok_or("usage: tokio BIND_ADDR [SEED_ADDR]...")?;
+    let addrs = Addresses::new().bind(&bind)?.seeds(args)?;
+    let (node, _) = join(addrs, |config| config.cluster("demo")).await?;
+    println!("{} is up; press ENTER to leave", node.identity());
 
-    let io = bind(*addr)?;
-    let id = NodeId::starting_now(io.local_addr()?);
-    let config = NodeConfig::new(id, PostcardCodec)
-        .cluster("demo")
-        .seeds(seeds.iter().copied());
-    let (node, driver) = spawn(io, config)?;
-    println!("{id} is up; press ENTER to leave");
-
-    // A handle can be used from any thread.
-    let leaver = node.clone();
-    std::thread::spawn(move || {
-        let _ = std::io::stdin().read_line(&mut String::new());
-        leaver.leave();
+    let mut updates = node.watch();
+    tokio::spawn(async move {
+        while let Some(update) = updates.next().await {
+            update
+                .changes
+                .iter()
+                .for_each(|change| println!("{change}"));
+        }
     });
 
-    while let Some(event) = node.next_event().await {
-        println!("{event:?}, {} other members", node.members_count());
-        // A defunct node cannot leave gracefully, because its peers ignore it.
-        if matches!(event, Event::Left | Event::Defunct) {
-            node.stop();
-        }
-    }
-    Ok(driver.await??)
+    tokio::task::spawn_blocking(|| stdin().read_line(&mut String::new())).await??;
+    Ok(node.leave_gracefully(Duration::from_secs(3)).await?)
 }

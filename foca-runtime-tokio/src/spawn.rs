@@ -33,8 +33,8 @@ pub fn bind(addr: SocketAddr) -> io::Result<TokioIo> {
 ///
 /// `io` comes from [`bind`] or [`bind_transports`](crate::bind_transports).
 ///
-/// The task returns `Ok` after [`Handle::shut_down`] or [`Handle::stop`], and an error if the
-/// socket fails. Aborting the task stops the node without a graceful leave. Dropping the
+/// The task returns `Ok` after [`Handle::leave_gracefully`] or [`Handle::stop`], and an error
+/// if the socket fails. Aborting the task stops the node without a graceful leave. Dropping the
 /// [`JoinHandle`] leaves it running.
 ///
 /// # Errors

@@ -101,7 +101,10 @@ async fn rolling_restart_misses_no_value() -> io::Result<()> {
     }
     for member in MEMBERS {
         let leaving = nodes.remove(0);
-        assert!(leaving.shut_down(Duration::from_secs(3)).await);
+        assert_eq!(
+            leaving.leave_gracefully(Duration::from_secs(3)).await,
+            Ok(())
+        );
         check(&nodes, &mut written).await?;
         nodes.push(start_node(member, &nodes).await?);
         check(&nodes, &mut written).await?;

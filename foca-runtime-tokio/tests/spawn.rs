@@ -39,7 +39,7 @@ async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
 async fn stopped_member_completes_its_task() {
     let (first, _) = spawn_node(&[]);
     let (second, task) = spawn_node(&[first.identity().socket_addr()]);
-    let joined = async { while second.next_event().await != Some(Event::Joined) {} };
+    let joined = async { while second.events().next().await != Some(Event::Joined) {} };
     with_timeout(joined).await;
     second.leave();
     with_timeout(second.left()).await;
@@ -51,7 +51,7 @@ async fn stopped_member_completes_its_task() {
 async fn aborting_the_task_closes_the_event_stream() {
     let (first, task) = spawn_node(&[]);
     task.abort();
-    assert_eq!(with_timeout(first.next_event()).await, None);
+    assert_eq!(with_timeout(first.events().next()).await, None);
 }
 
 #[test]

@@ -1,12 +1,15 @@
-//! Deprecated names and paths of version 0.1.0.
+//! Deprecated names and paths of earlier versions.
+//!
+//! rustc ignores `#[deprecated]` on `pub use`, so the re-exports never warn. Type aliases would, but
+//! cannot name traits, or import variants and constructors.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use crate::join::readiness::list_seeds;
 use crate::{
-    Addressable, Handle, Identity, NodeConfig, ProbeFailures, Queries, Query, QueryError, io,
-    limits, metadata,
+    Addressable, Event, Handle, Identity, NodeConfig, ProbeFailures, Queries, Query, QueryError,
+    io, limits, metadata,
 };
 
 #[doc(hidden)]
@@ -138,6 +141,19 @@ pub fn take_refusal(socket: &UdpSocket, quoted: &mut [u8]) -> Option<(usize, Soc
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+    #[doc(hidden)]
+    #[deprecated(since = "0.1.2", note = "use `leave_gracefully`")]
+    pub async fn shut_down(&self, timeout: Duration) -> bool {
+        let _ = self.leave_gracefully(timeout).await;
+        self.members_count() == 0 || self.leave_recipients() > 0
+    }
+
+    #[doc(hidden)]
+    #[deprecated(since = "0.1.2", note = "use `watch`, or `events().next()`")]
+    pub async fn next_event(&self) -> Option<Event<I>> {
+        self.events().next().await
+    }
+
     #[doc(hidden)]
     #[deprecated(since = "0.1.1", note = "use `query`")]
     pub async fn ask(

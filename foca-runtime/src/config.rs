@@ -220,7 +220,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Adds seed addresses to join the cluster through.
+    /// Adds seed addresses, for a node with its own socket or address type. With `join`, use
+    /// [`Addresses::seeds`](crate::Addresses::seeds).
     ///
     /// The node announces itself to them at startup and while it knows no active peer. After that,
     /// inactive seeds are retried every [`seed_period`](Self::seed_period), and seeds that have
@@ -233,7 +234,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Adds seeds by host name, as `HOST:PORT`. The names need not resolve yet.
+    /// Adds seeds by host name, as `HOST:PORT`. The names need not resolve yet. With `join`, use
+    /// [`Addresses::seeds`](crate::Addresses::seeds).
     ///
     /// They are resolved on background threads at startup, while the node knows no active peer, and
     /// every [`seed_period`](Self::seed_period). Every address in the node's own address family is
@@ -249,7 +251,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Adds parsed seeds, each of which is an address or a host name.
+    /// Adds parsed seeds, each of which is an address or a host name. With `join`, use
+    /// [`Addresses::seeds`](crate::Addresses::seeds).
     pub fn join_through(self, seeds: impl IntoIterator<Item = Seed>) -> Self
     where
         I::Addr: From<SocketAddr>,

@@ -78,7 +78,7 @@ impl Cluster {
     }
 
     fn leave(&mut self, n: u16) {
-        let _ = self.command(n, |handle| poll_once(handle.shut_down(TIMEOUT)));
+        let _ = self.command(n, |handle| poll_once(handle.leave_gracefully(TIMEOUT)));
         self.leaving.push(n);
     }
 
@@ -106,7 +106,7 @@ impl Cluster {
     fn send_and_leave(&mut self, n: u16) -> Handle {
         self.command(n, |handle| {
             handle.send_event(&n).expect("accepted");
-            let _ = poll_once(handle.shut_down(TIMEOUT));
+            let _ = poll_once(handle.leave_gracefully(TIMEOUT));
         });
         self.leaving.push(n);
         self.handle(n)

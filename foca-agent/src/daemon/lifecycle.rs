@@ -84,7 +84,7 @@ async fn log_events(
 ) -> Result<(), Failure> {
     loop {
         let event = tokio::select! {
-            event = handle.next_event() => event,
+            event = async { handle.events().next().await } => event,
             Some(update) = updates.next() => {
                 event_log.log_update(&update);
                 continue;

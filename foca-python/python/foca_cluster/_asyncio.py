@@ -227,6 +227,7 @@ class Node(RunningNode):
                 than half of all candidates, the minority side of a partition has no leader once it
                 has detected the partition.
             tags: selects the candidates, such as ``role="worker"``. Must match on all members.
+                A member without the tag never matches, not even ``drain=""``.
 
         """
         return Election(self, tags, quorum)

@@ -178,6 +178,9 @@ class RunningNode:
         spreads replicas and ``weight`` sets a member's share of the keys. A member in ``gone``
         keeps its keys but is not returned as an owner.
 
+        A member without the tag never matches, not even ``drain=""``. In the agent's CLI,
+        ``drain=`` selects such members.
+
         Raises:
             EndedError: if the node stopped because of an error.
 

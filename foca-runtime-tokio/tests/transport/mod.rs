@@ -313,7 +313,7 @@ async fn graceful_leave_waits_for_the_transport_within_its_timeout() {
         sleep(10 * SECOND).await;
         lock(&script).flush_delay = Some(delay * SECOND);
         let started = time::Instant::now();
-        node.shut_down(10 * SECOND).await;
+        let _ = node.leave_gracefully(10 * SECOND).await;
         assert_eq!(started.elapsed().as_secs(), expected);
     }
 }

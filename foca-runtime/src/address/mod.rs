@@ -91,7 +91,10 @@ impl Addresses {
         Ok(self)
     }
 
-    /// Adds seeds, as `HOST` or `HOST:PORT`. The port defaults to 7946.
+    /// Adds seeds: members to join through, as `HOST` or `HOST:PORT`. The port defaults to 7946.
+    ///
+    /// One reachable seed is enough, and the list may include this node. Seeds are retried and
+    /// names resolved again until they are members, so nodes can start in any order.
     ///
     /// # Errors
     ///
@@ -110,6 +113,7 @@ impl Addresses {
     }
 
     /// Adds seed names that are passed to the [`resolver`](Self::resolver) without validation.
+    /// For host names, use [`seeds`](Self::seeds).
     pub fn seed_names(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.seed_names.extend(names.into_iter().map(Into::into));
         self

@@ -49,7 +49,7 @@ pub const ROUNDS_PER_POLL_MAX: usize = 8;
 ///
 /// # Completion
 ///
-/// The future resolves to `Ok` after [`Handle::shut_down`](crate::Handle::shut_down) or
+/// The future resolves to `Ok` after [`leave_gracefully`](crate::Handle::leave_gracefully) or
 /// [`Handle::stop`](crate::Handle::stop), and to an error if the socket fails permanently
 /// ([`SocketError::is_fatal`]). The event stream ends when the driver completes or is dropped.
 ///

@@ -1,10 +1,96 @@
 //! Health checks and failure detector diagnostics.
 
-use foca_core::{Broadcasts, Codec};
+use std::time::SystemTime;
 
-use crate::{Addressable, Handle, Liveness, ProbeFailures};
+use foca_core::{Broadcasts, Codec, Status};
 
+use crate::engine::Phase;
+use crate::{Addressable, Handle, Liveness, ProbeFailures, Readiness};
+
+/// # Health and diagnostics
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+    /// Returns the identity of this node.
+    #[must_use]
+    pub fn identity(&self) -> I {
+        self.shared().lock().engine.node.identity().clone()
+    }
+
+    /// Returns the [`cluster`](crate::NodeConfig::cluster) name, or an empty string if none is set.
+    #[must_use]
+    pub fn cluster(&self) -> String {
+        self.shared()
+            .lock()
+            .engine
+            .node
+            .encryption()
+            .cluster_name
+            .clone()
+    }
+
+    /// Returns whether this node is [`ready`](Self::ready), or what it is waiting for.
+    ///
+    /// ```
+    /// use foca_runtime::Handle;
+    ///
+    /// /// Returns the status and body of `/readyz`.
+    /// fn readyz(node: &Handle) -> (u16, String) {
+    ///     let readiness = node.readiness();
+    ///     let status = if readiness.is_ready() { 200 } else { 503 };
+    ///     (status, readiness.to_string())
+    /// }
+    /// ```
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        self.shared()
+            .command(|state, now| match state.engine.phase() {
+                Phase::Running if state.engine.node.leaving().is_flushing() => Readiness::Leaving,
+                Phase::Running => state.engine.node.readiness(now),
+                Phase::Stopping | Phase::Ended => Readiness::Stopped,
+            })
+    }
+
+    /// Returns the configured seeds as long as no peer has responded, and an empty list after that.
+    /// A node without seeds lists the addresses of its saved members.
+    ///
+    /// If the node is [`ready`](Self::ready) and still lists addresses here, it is the first member
+    /// or is cut off from the cluster.
+    #[must_use]
+    pub fn unreachable_seeds(&self) -> Vec<String> {
+        self.shared()
+            .lock()
+            .engine
+            .node
+            .join_progress()
+            .unreachable_seeds()
+    }
+
+    /// Returns the most recent time at which an anti-entropy round found a peer with the same
+    /// member list as this node. Such a match is the only evidence that the list is complete.
+    #[must_use]
+    pub fn agreed(&self) -> Option<SystemTime> {
+        let ago = self.shared().command(|state, now| {
+            let agreed = state.engine.node.join_progress().agreed();
+            agreed.map(|agreed| now.duration_since(agreed))
+        });
+        SystemTime::now().checked_sub(ago?)
+    }
+
+    /// Returns the membership status of this node. It is `Left` from the start of a graceful leave.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let state = self.shared().lock();
+        match state.engine.node.leaving().is_flushing() {
+            true => Status::Left,
+            false => state.engine.node.status(),
+        }
+    }
+
+    /// Returns whether the driver has stopped, failed or been dropped.
+    #[must_use]
+    pub fn has_ended(&self) -> bool {
+        self.shared().lock().engine.phase() == Phase::Ended
+    }
+
     /// Returns whether the driver is running, for a health check such as `/livez`.
     ///
     /// The driver counts as stalled once it is five probe periods late, and at least two seconds.

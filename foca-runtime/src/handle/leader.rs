@@ -184,7 +184,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Election<I, C
     }
 }
 
-/// Leader election.
+/// # Leader election
 impl<I, C, B> Handle<I, C, B>
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
@@ -209,41 +209,8 @@ where
         }
     }
 
-    /// Returns the fencing token if this node leads the given candidates. Shorthand for an
-    /// [`election`](Self::election) without a quorum.
-    ///
-    /// ```
-    /// use foca_runtime::Handle;
-    ///
-    /// /// To be called every second. `write` returns whether the store accepted the token.
-    /// fn report(node: &Handle, write: impl Fn(u64) -> bool) {
-    ///     let token = node.leading(|member| member.tag("role") == "worker");
-    ///     if token.is_some_and(|token| !write(token)) {
-    ///         node.step_down();
-    ///     }
-    /// }
-    /// ```
-    #[must_use]
-    pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
-        let (_, leadership) = self.evaluate_election(&candidates, 1);
-        leadership.map(|leadership| leadership.token)
-    }
-
-    /// Reports that the external store rejected the fencing token from [`leading`](Self::leading),
-    /// and hands leadership to the next candidate.
-    ///
-    /// The token that the store holds is unknown, so this node's next token is a guess: the current
-    /// time plus a margin that grows with each consecutive rejection. Prefer
-    /// [`Election::rejected`], or [`Election::step_down`] for a planned handover.
-    pub fn step_down(&self) {
-        self.elect(|election, context| {
-            election.step_down(context);
-            election.on_rejected_blindly(context.now, context.stability);
-        });
-    }
-
     /// Runs `command` on the election state. Returns `None` if this node is no longer a member.
-    fn elect<R>(
+    pub(super) fn elect<R>(
         &self,
         command: impl FnOnce(&mut ElectionState<I>, &Context<'_, I>) -> R,
     ) -> Option<R> {
@@ -252,7 +219,7 @@ where
             .command(|state, _| state.engine.elect(command))
     }
 
-    fn evaluate_election(
+    pub(super) fn evaluate_election(
         &self,
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,
         quorum: usize,

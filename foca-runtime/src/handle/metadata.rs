@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use foca_core::{Broadcasts, Codec};
-use foca_meta::{EventError, MetaError, MetaStats};
+use foca_meta::{EventError, MetaError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -11,7 +11,7 @@ use crate::metadata::codec::Encoded;
 use crate::metadata::user_events::UserEvents;
 use crate::{Addressable, Handle};
 
-/// Metadata and user events.
+/// # Tags, metadata and user events
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Replaces the typed metadata of this node. See [`NodeConfig::meta`](crate::NodeConfig::meta).
     ///
@@ -65,7 +65,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Subscribes to the user events that members send from now on. All user events in a cluster
     /// must have one type, such as an `enum`.
     ///
-    /// For membership events, see [`events`](Self::events). `Wire::Foca2` does not support user
+    /// For membership changes, see [`watch`](Self::watch). `Wire::Foca2` does not support user
     /// events.
     #[must_use]
     pub fn user_events<E: DeserializeOwned>(&self) -> UserEvents<I, E> {
@@ -75,11 +75,5 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             Arc::clone(state.engine.node.event_decoder())
         });
         UserEvents::new(self.shared().user_events.watch(), types)
-    }
-
-    /// Returns the counters for metadata, user events and queries.
-    #[must_use]
-    pub fn meta_stats(&self) -> MetaStats {
-        self.shared().lock().engine.node.meta_stats()
     }
 }

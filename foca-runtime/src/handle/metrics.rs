@@ -1,11 +1,13 @@
-//! The node's metrics in the Prometheus text format.
+//! The node's counters, and their Prometheus text format.
 
 use std::cmp::Reverse;
 use std::hash::Hasher as _;
 
-use foca_core::{Broadcasts, Codec, Metric, Reading, State};
+use foca_core::{Broadcasts, Codec, Metric, Reading, State, Stats};
+use foca_meta::MetaStats;
 use siphasher::sip::SipHasher13;
 
+use crate::driver::stats::DriverStats;
 use crate::prometheus::{MetricKind, PrometheusWriter};
 use crate::view::json::{state_name, unix_seconds};
 use crate::{Addressable, Handle, MemberView, View};
@@ -14,6 +16,7 @@ use crate::{Addressable, Handle, MemberView, View};
 /// recently are listed. Failed members are all listed, because alerts need their names.
 const LEFT_LISTED_MAX: usize = 50;
 
+/// # Metrics
 impl<I, C, B> Handle<I, C, B>
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
@@ -60,6 +63,48 @@ where
             write(&mut writer);
         }
         writer.finish()
+    }
+}
+
+/// # Counters
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+    /// Returns the protocol counters.
+    #[must_use]
+    pub fn stats(&self) -> Stats {
+        self.shared().lock().engine.node.stats()
+    }
+
+    /// Returns the driver counters.
+    #[must_use]
+    pub fn driver_stats(&self) -> DriverStats {
+        let events_lost = self.shared().events.with(|queue| queue.lost);
+        let state = self.shared().lock();
+        let node = &state.engine.node;
+        let mut stats = DriverStats {
+            events_lost,
+            sealed_forgotten: node.encryption().forgotten(),
+            silent_forgotten: node.diagnostics().probe_failures.forgotten,
+            undecodable: node.meta_decoder().undecodable() + node.event_decoder().undecodable(),
+            metadata_timeouts: node.join_progress().metadata_timeouts,
+            changes_forgotten: state
+                .engine
+                .election()
+                .map_or(0, |election| election.changes_forgotten()),
+            ..state.stats
+        };
+        if let Some(publisher) = state.engine.publisher() {
+            stats.gone_dropped = publisher.departed.dropped;
+            stats.changes_forgotten += publisher.departed.names_forgotten;
+            stats.pending_timeouts = publisher.pending.timeouts;
+            stats.rings_evicted = publisher.view().rings.evicted();
+        }
+        stats
+    }
+
+    /// Returns the counters for metadata, user events and queries.
+    #[must_use]
+    pub fn meta_stats(&self) -> MetaStats {
+        self.shared().lock().engine.node.meta_stats()
     }
 }
 

@@ -18,7 +18,7 @@ use crate::engine::Phase;
 use crate::notify::{Watch, Watched};
 use crate::{Addressable, Handle, NodeId};
 
-/// Request/response queries between members.
+/// # Queries
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Sends a query to a member and waits for the response, for at most `timeout` (capped at ten
     /// minutes). The member receives it from [`queries`](Self::queries).

@@ -141,7 +141,7 @@ pub async fn within(testbed: &impl Testbed, what: &str, mut check: impl FnMut() 
 ///
 /// Panics after the [`PATIENCE`] timeout.
 pub async fn next_event(shell: &impl Shell, member: &Running, what: &str) -> Option<Event<NodeId>> {
-    with_timeout(shell, member.handle.next_event(), what).await
+    with_timeout(shell, member.handle.events().next(), what).await
 }
 
 /// Awaits a future, and panics after the [`PATIENCE`] timeout.

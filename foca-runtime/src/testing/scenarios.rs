@@ -265,8 +265,9 @@ async fn wait_for_broadcast<T: Testbed>(testbed: &T, member: &Running<T::Id>, it
 
 /// Consumes events until their stream ends.
 async fn wait_for_end<T: Testbed>(testbed: &T, member: &Running<T::Id>) {
-    let next = || with_timeout(testbed, member.handle.next_event(), "the end of events");
-    while next().await.is_some() {}
+    let mut events = member.handle.events();
+    let what = "the end of events";
+    while with_timeout(testbed, events.next(), what).await.is_some() {}
     assert!(member.handle.has_ended());
 }
 
@@ -278,7 +279,7 @@ async fn wait_for<T: Testbed>(
     what: &str,
 ) {
     loop {
-        match with_timeout(testbed, member.handle.next_event(), what).await {
+        match with_timeout(testbed, member.handle.events().next(), what).await {
             Some(event) if event == *awaited => return,
             Some(_) => {}
             None => panic!("the events ended before this happened: {what}"),

@@ -77,7 +77,7 @@ impl<I> RosterChange<I> {
 
 impl<I: Identity> View<I> {
     /// Iterates over active and [departed](Self::gone) members as operators identify them: by name,
-    /// or by address if unnamed.
+    /// or by address if unnamed. For the active members alone, use [`iter`](Self::iter).
     ///
     /// * A departed member keeps its name and tags, even if another member takes its address.
     /// * A restarting member keeps its entry until the metadata of the new process arrives. Any

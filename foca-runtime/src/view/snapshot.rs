@@ -169,10 +169,11 @@ impl<I: Identity> View<I> {
         treap::Iter::new(&self.gone)
     }
 
-    /// Iterates over the active and [departed](Self::gone) members, ordered by address.
+    /// Iterates over the active and [departed](Self::gone) members, ordered by address. This is
+    /// low-level: [`iter`](Self::iter) lists the active ones, and [`roster`](Self::roster) both.
     ///
-    /// Unlike in the [`roster`](Self::roster), a [pending](MemberView::is_pending) member hides the
-    /// departed members at its address. The iterator owns a cheap clone of the view.
+    /// Unlike in the roster, a [pending](MemberView::is_pending) member hides the departed members
+    /// at its address. The iterator owns a cheap clone of the view.
     pub fn all(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
         let active = self.tree.clone();
         self.merged().filter(move |member| {

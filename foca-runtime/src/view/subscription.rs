@@ -31,8 +31,9 @@ impl<I: Addressable> Update<I> {
     /// Returns the changes of the [roster](View::roster) since the previous update, for the members
     /// that `filter` accepts.
     ///
-    /// The first update starts from an empty roster. Replaying all changes yields the filtered
-    /// roster, without pending members.
+    /// Use it instead of [`changes`](Self::changes) to follow members by name across restarts, or
+    /// by their tags. The first update starts from an empty roster. Replaying all changes yields
+    /// the filtered roster, without pending members.
     ///
     /// ```
     /// use foca_runtime::{ChangeKind, Handle};

@@ -126,7 +126,7 @@ fn stop_during_the_flush_is_reported() {
     let net = Net::new();
     let (_stayer, mut leaver) = pair(&net);
     leaver.handle.send_event(&1_u8).expect("accepted");
-    assert_eq!(now_or_never(leaver.handle.shut_down(TIMEOUT)), None);
+    assert_eq!(now_or_never(leaver.handle.leave_gracefully(TIMEOUT)), None);
     leaver.handle.stop();
     let (outcome, _) = leave(&net, &mut [&mut leaver]);
     assert!(matches!(outcome, Err(LeaveError::Unflushed(_))));

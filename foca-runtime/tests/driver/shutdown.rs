@@ -1,4 +1,8 @@
-//! `Handle::shut_down`, which leaves and stops in one call.
+//! Leaving and stopping in one call.
+#![expect(
+    deprecated,
+    reason = "`shut_down` calls `leave_gracefully`, so this tests both"
+)]
 
 use std::time::Duration;
 

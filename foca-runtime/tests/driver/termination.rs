@@ -70,7 +70,8 @@ fn dropping_the_driver_closes_the_event_stream() {
     let (mut first, _second) = joined_pair(&net);
     first.events();
     let handle = first.handle.clone();
-    let mut waiting = pin!(handle.next_event());
+    let mut events = handle.events();
+    let mut waiting = pin!(events.next());
     assert!(!is_ready(waiting.as_mut()));
     first.driver = None;
     assert!(is_ready(waiting));

@@ -57,6 +57,7 @@ fn subscriber_wakes_in_virtual_time() {
         .expect("member is running")
         .handle()
         .clone();
+    #[expect(deprecated, reason = "the old name must keep working")]
     let mut next = pin!(handle.next_event());
     let mut poll = || next.as_mut().poll(&mut Context::from_waker(Waker::noop()));
     assert_eq!(poll(), Poll::Pending);

@@ -212,7 +212,7 @@ impl Cluster {
 }
 
 async fn forward_events(observer: usize, handle: Handle, observations: mpsc::Sender<Observation>) {
-    while let Some(event) = handle.next_event().await {
+    while let Some(event) = handle.events().next().await {
         let at = Instant::now();
         let observation = Observation {
             at,

@@ -1,0 +1,234 @@
+//! The [`Handle`] methods that expose the protocol directly.
+
+use std::future::poll_fn;
+use std::task::Poll;
+
+use foca_core::{
+    Accepted, AnnounceError, BroadcastError, Broadcasts, Codec, Event, IdentityError, Member,
+};
+
+use crate::driver::event_queue::EventQueue;
+use crate::engine::Phase;
+use crate::node::leave::FLUSH_PERIODS;
+use crate::{Addressable, Ended, Events, Handle, MemberView};
+
+/// # Low-level protocol access
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+    /// Returns the records of the active peers, in no particular order. Unlike the usual
+    /// [`view`](Self::view), they exclude this node and have no metadata.
+    #[must_use]
+    pub fn members(&self) -> Vec<Member<I>> {
+        self.shared()
+            .lock()
+            .engine
+            .node
+            .members()
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the number of active peers. Unlike a [`view`](Self::view), it excludes this node.
+    #[must_use]
+    pub fn members_count(&self) -> usize {
+        self.shared().lock().engine.node.members().len()
+    }
+
+    /// Returns the record of the peer at an address. [`View::get`](crate::View::get) also has its
+    /// metadata.
+    #[must_use]
+    pub fn member(&self, addr: impl Into<I::Addr>) -> Option<Member<I>> {
+        self.shared()
+            .lock()
+            .engine
+            .node
+            .member(&addr.into())
+            .cloned()
+    }
+
+    /// Returns the records of all known peers, including departed ones, for restoring with
+    /// [`NodeConfig::saved`](crate::NodeConfig::saved) after a restart. To list members, use
+    /// [`view`](Self::view).
+    #[must_use]
+    pub fn all_members(&self) -> Vec<Member<I>> {
+        self.shared()
+            .lock()
+            .engine
+            .node
+            .all_members()
+            .cloned()
+            .collect()
+    }
+
+    /// Returns a stream of the protocol's events, which report every transition but no metadata.
+    /// Most applications use [`watch`](Self::watch) instead.
+    ///
+    /// All streams of a node share one queue, so each event goes to only one of them.
+    #[must_use]
+    pub fn events(&self) -> Events<I> {
+        Events::new(self.shared().events.watch())
+    }
+
+    /// Returns the next of the [`events`](Self::events) without waiting, if one is queued.
+    #[must_use]
+    pub fn try_event(&self) -> Option<Event<I>> {
+        self.shared().events.with(EventQueue::pop)
+    }
+
+    /// Sends one join request to an address, without retrying. Seeds are retried: pass them to
+    /// [`Addresses::seeds`](crate::Addresses::seeds), or later to [`add_seeds`](Self::add_seeds).
+    ///
+    /// # Errors
+    ///
+    /// See [`AnnounceError`].
+    pub fn join(&self, addr: impl Into<I::Addr>) -> Result<(), AnnounceError> {
+        let addr = addr.into();
+        self.shared()
+            .if_running(AnnounceError::Stopped, |node, now| node.join(now, &addr))
+    }
+
+    /// Applies member records from an external source, such as a registry or another node's
+    /// [`all_members`](Self::all_members), and gossips the changes.
+    ///
+    /// Outdated records are ignored. A `Down` record takes effect at once, without a suspicion
+    /// period. To restore this node's own list after a restart without gossiping it, use
+    /// [`NodeConfig::saved`](crate::NodeConfig::saved).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the driver has stopped.
+    #[doc(alias = "apply_many")]
+    pub fn merge(&self, records: impl IntoIterator<Item = Member<I>>) -> Result<(), Ended> {
+        // The iterator is application code, so run it outside the node lock.
+        let records: Vec<_> = records.into_iter().collect();
+        self.shared().if_running(Ended, |node, now| {
+            node.merge(now, records);
+            Ok(())
+        })
+    }
+
+    /// Starts a graceful leave, and keeps the driver running. To exit, use
+    /// [`leave_gracefully`](Self::leave_gracefully) instead.
+    ///
+    /// Recent user events and metadata are flushed first, for at most two probe periods.
+    /// [`left`](Self::left) and `Event::Left` report when the leave notice has been sent. Call
+    /// [`set_identity`](Self::set_identity) to rejoin.
+    ///
+    /// Peers ignore a leave notice from a node that was permanently declared down. In that case
+    /// [`left`](Self::left) returns immediately and no event is emitted.
+    pub fn leave(&self) {
+        self.shared().command(|state, now| {
+            let period = state.engine.node.config().probe_period;
+            state
+                .engine
+                .leave(now + period.saturating_mul(FLUSH_PERIODS));
+        });
+    }
+
+    /// Waits until the notice of a [`leave`](Self::leave) has been sent, or the driver has stopped.
+    /// Wrap the call in a timeout, because a socket that stays unwritable delays the notice
+    /// indefinitely.
+    pub async fn left(&self) {
+        let watch = self.shared().leave_done.watch();
+        let is_over = |is_over: &mut bool| match is_over {
+            true => Poll::Ready(()),
+            false => Poll::Pending,
+        };
+        poll_fn(|cx| watch.poll(cx, is_over)).await;
+    }
+
+    /// Returns the number of peers that the leave notice was sent to. If it is zero although the
+    /// node had peers, those peers will report the node as failed.
+    #[must_use]
+    pub fn leave_recipients(&self) -> usize {
+        self.shared().lock().engine.node.leaving().recipients()
+    }
+
+    /// Stops the driver at its next poll, so that peers report this node as failed. To exit, use
+    /// [`leave_gracefully`](Self::leave_gracefully) instead.
+    pub fn stop(&self) {
+        self.shared().command(|state, _| state.engine.stop());
+    }
+
+    /// Switches to a new identity. This also rejoins after a leave or after being permanently
+    /// declared down.
+    ///
+    /// # Errors
+    ///
+    /// See [`IdentityError`].
+    pub fn set_identity(&self, next: I) -> Result<(), IdentityError> {
+        self.shared().command(|state, _| {
+            state.engine.rejoin(next)?;
+            if state.engine.phase() == Phase::Running {
+                self.shared().leave_done.with(|is_over| *is_over = false);
+            }
+            Ok(())
+        })
+    }
+
+    /// Gossips a custom broadcast to the [`Broadcasts`] handlers of the cluster, without a delivery
+    /// guarantee. Most applications use [`send_event`](Self::send_event) or tags instead.
+    ///
+    /// # Errors
+    ///
+    /// See [`BroadcastError`].
+    pub fn broadcast(&self, item: &[u8]) -> Result<Accepted, BroadcastError> {
+        self.shared()
+            .if_running(BroadcastError::Stopped, |node, now| {
+                node.broadcast(now, item)
+            })
+    }
+
+    /// Calls a function with the application's broadcast handler. Keep it short, because it runs
+    /// under the node lock.
+    pub fn with_broadcasts<R>(&self, access: impl FnOnce(&mut B) -> R) -> R {
+        access(self.shared().lock().engine.node.broadcasts_mut())
+    }
+}
+
+/// # Low-level elections
+impl<I, C, B> Handle<I, C, B>
+where
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    /// Returns the fencing token if this node leads the given candidates. Shorthand for an
+    /// [`election`](Self::election) without a quorum, which is the usual way.
+    ///
+    /// Without a holder, the store can only check `token <= $1`, which accepts two members with the
+    /// same token. That happens in about one of 250,000 leader changes, or if they started in the
+    /// same millisecond and never met.
+    ///
+    /// ```
+    /// use foca_runtime::Handle;
+    ///
+    /// /// To be called every second. `write` returns whether the store accepted the token.
+    /// fn report(node: &Handle, write: impl Fn(u64) -> bool) {
+    ///     let token = node.leading(|member| member.tag("role") == "worker");
+    ///     if token.is_some_and(|token| !write(token)) {
+    ///         node.step_down();
+    ///     }
+    /// }
+    /// ```
+    #[must_use]
+    pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
+        let (_, leadership) = self.evaluate_election(&candidates, 1);
+        leadership.map(|leadership| leadership.token)
+    }
+
+    /// Reports that the external store rejected the fencing token from [`leading`](Self::leading),
+    /// and hands leadership to the next candidate.
+    ///
+    /// The token that the store holds is unknown, so this node's next token is a guess: the current
+    /// time plus a margin. While each token is rejected within a second of its first use, the
+    /// margin doubles from four minutes to a day and a half, so three candidates need about twenty
+    /// rejections to overtake a token that is a day ahead. Prefer
+    /// [`Election::rejected`](crate::Election::rejected), or
+    /// [`Election::step_down`](crate::Election::step_down) for a planned handover.
+    pub fn step_down(&self) {
+        self.elect(|election, context| {
+            election.step_down(context);
+            election.on_rejected_blindly(context.now, context.stability);
+        });
+    }
+}
