@@ -221,6 +221,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         for text in io::stdin().lines().map_while(Result::ok) {
             println!("{:?}", route(&ring(&client.view()), &text));
         }
+        // This thread cannot await, so it only starts the leave, which ends `rebalance`.
         client.leave();
     });
     rebalance(&node, &values).await;

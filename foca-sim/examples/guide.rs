@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: CC0-1.0
+//! The service that `docs/GUIDE.md` builds: a word counter that is sharded over a cluster.
+//!
+//! Run it in two terminals:
+//!
+//! ```sh
+//! cargo run -p foca-sim --example guide -- a 127.0.0.1:7000
+//! cargo run -p foca-sim --example guide -- b 127.0.0.1:7001 127.0.0.1:7000
+//! ```
+
+use std::collections::HashMap;
+use std::error::Error;
+use std::io;
+use std::time::Duration;
+
+use foca_http::{Limits, StatusService, serve};
+use foca_runtime_tokio::metadata::NamedEvent;
+use foca_runtime_tokio::{
+    Addresses, Change, GoneReason, Handle, NodeConfig, NodeId, PostcardCodec, View, join,
+};
+use tokio::net::TcpListener;
+#[cfg(unix)]
+use tokio::signal::unix::{SignalKind, signal};
+#[cfg(windows)]
+use tokio::signal::windows::ctrl_close;
+use tokio::time::sleep;
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+type Builder = NodeConfig<NodeId, PostcardCodec>;
+
+fn configure(config: Builder, name: &str) -> Builder {
+    config
+        .cluster("guide")
+        .name(name)
+        .tags([("role", "counter")])
+        .retain_departed(Duration::from_secs(30))
+}
+
+async fn start(name: &str, bind: &str, seeds: &[String]) -> Result<Handle> {
+    let addrs = Addresses::new().bind(bind)?.seeds(seeds)?;
+    let (node, _driver) = join(addrs, |config| configure(config, name)).await?;
+    let view = node.ready().await?;
+    println!("{} members", view.len());
+    Ok(node)
+}
+
+async fn log_changes(node: &Handle) -> Result<()> {
+    let mut updates = node.watch();
+    while let Some(update) = updates.next().await {
+        for change in &update.changes {
+            println!("{change}");
+            if let Change::Gone(member, GoneReason::Down) = change {
+                eprintln!("alert: {} has failed", member.name());
+            }
+        }
+    }
+    Err("the node has stopped".into())
+}
+
+fn publish_load(node: &Handle, words: usize) -> Result<()> {
+    Ok(node.set_tags([("role", "counter"), ("words", &words.to_string())])?)
+}
+
+fn owner(view: &View, word: &str) -> Option<NodeId> {
+    let ring = view.cached_ring("counters", |member| member.tag("role") == "counter");
+    ring.owners(word, 2).first().map(|member| member.id)
+}
+
+async fn reset_hourly(node: &Handle) -> Result<()> {
+    let mut election = node.election(|member| member.tag("role") == "counter");
+    loop {
+        election.elected().await?;
+        sleep(Duration::from_secs(3600)).await;
+        // Another member may have taken over meanwhile.
+        if election.leadership().is_some() {
+            node.send_event(&NamedEvent::new("reset", ""))?;
+        }
+    }
+}
+
+async fn count(node: &Handle, word: &str) -> Result<u64> {
+    let owner = owner(&node.view(), word).ok_or("no owner")?;
+    let timeout = Duration::from_secs(2);
+    let response = node.query(&owner, "count", word.as_bytes(), timeout);
+    Ok(String::from_utf8(response.await?)?.parse()?)
+}
+
+async fn keep_counts(node: &Handle) -> Result<()> {
+    let mut counts = HashMap::<Vec<u8>, u64>::new();
+    let mut queries = node.queries();
+    let mut events = node.user_events::<NamedEvent>();
+    loop {
+        tokio::select! {
+            Some(query) = queries.next() => if query.name == "count" {
+                let count = counts.entry(query.payload.clone()).or_default();
+                *count += 1;
+                query.respond(count.to_string())?;
+            },
+            Some(event) = events.next() => if event.value.name == "reset" {
+                counts.clear();
+            },
+            else => return Err("the node has stopped".into()),
+        }
+        publish_load(node, counts.len())?;
+    }
+}
+
+async fn serve_dashboard(node: &Handle, listener: TcpListener) -> Result<()> {
+    let status = StatusService::new(node);
+    let service = status.with_host_check(listener.local_addr()?, []);
+    println!("dashboard: http://{}/", listener.local_addr()?);
+    serve(listener, service, Limits::default(), status.rejections()).await;
+    Ok(())
+}
+
+#[cfg(unix)]
+async fn terminated() -> io::Result<()> {
+    signal(SignalKind::terminate())?.recv().await;
+    Ok(())
+}
+
+#[cfg(windows)]
+async fn terminated() -> io::Result<()> {
+    ctrl_close()?.recv().await;
+    Ok(())
+}
+
+async fn run(node: &Handle, listener: TcpListener) -> Result<()> {
+    let outcome = tokio::select! {
+        outcome = log_changes(node) => outcome,
+        outcome = keep_counts(node) => outcome,
+        outcome = reset_hourly(node) => outcome,
+        outcome = serve_dashboard(node, listener) => outcome,
+        outcome = terminated() => outcome.map_err(Into::into),
+        outcome = tokio::signal::ctrl_c() => outcome.map_err(Into::into),
+    };
+    node.leave_gracefully(Duration::from_secs(3)).await?;
+    outcome
+}
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    tracing_subscriber::fmt().init();
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let [name, bind, seeds @ ..] = &args[..] else {
+        return Err("usage: guide NAME BIND_ADDR [SEED]...".into());
+    };
+    let node = start(name, bind, seeds).await?;
+    let client = node.clone();
+    tokio::spawn(async move {
+        for word in ["apple", "pear", "plum"].iter().cycle() {
+            sleep(Duration::from_secs(1)).await;
+            println!("{word}: {:?}", count(&client, word).await);
+        }
+    });
+    run(&node, TcpListener::bind("127.0.0.1:0").await?).await
+}
+
+#[test]
+fn words_move_only_from_a_crashed_member() -> Result<()> {
+    use foca_sim::{Network, levels::DriverMachine};
+
+    let addr = |host: u8| std::net::SocketAddr::from(([10, 0, 0, host], 7946));
+    let mut network = Network::new(42);
+    for host in 1..=3 {
+        let config = NodeConfig::new(NodeId::new(addr(host), 1), PostcardCodec)
+            .seeds([addr(1)])
+            .random_seed(host.into());
+        let config = configure(config, &format!("counter{host}"));
+        network.insert(addr(host), DriverMachine::start(config, network.now())?);
+    }
+    let owners = |network: &Network<DriverMachine>, host| {
+        let view = network.machine(&addr(host)).map(|m| m.handle().view());
+        let words = (0..100).map(|word| owner(view.as_ref()?, &word.to_string()));
+        words.collect::<Option<Vec<_>>>().ok_or("no owner")
+    };
+    network.run_for(Duration::from_secs(10));
+    let before = owners(&network, 1)?;
+    assert_eq!(owners(&network, 2)?, before);
+
+    network.remove(&addr(3));
+    network.run_for(Duration::from_secs(10));
+    for (old, new) in before.iter().zip(owners(&network, 1)?) {
+        assert_eq!(*old != new, old.socket_addr() == addr(3));
+    }
+    Ok(())
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::io::{Read as _, Write as _};
+    use std::net::{SocketAddr, TcpStream};
+    use std::process::{self, Command};
+
+    use foca_runtime_tokio::State;
+
+    use super::*;
+
+    #[test]
+    fn guide_shows_this_code() {
+        let page = include_str!("../../docs/GUIDE.md");
+        let blocks = page.split("```").filter_map(|b| b.strip_prefix("rust\n"));
+        let blocks: Vec<&str> = blocks.collect();
+        assert!(blocks.len() > 8);
+        for block in blocks {
+            assert!(include_str!("guide.rs").contains(block), "{block}");
+        }
+    }
+
+    fn get(addr: SocketAddr, path: &str) -> io::Result<String> {
+        let mut stream = TcpStream::connect(addr)?;
+        write!(stream, "GET {path} HTTP/1.1\r\nHost: {addr}\r\n\r\n")?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response)?;
+        Ok(response)
+    }
+
+    async fn wait_for_words(node: &Handle, words: u32) -> Result<View> {
+        let total = |view: &View| {
+            let tags = view.iter().map(|member| member.tag("words"));
+            tags.filter_map(|tag| tag.parse::<u32>().ok()).sum::<u32>()
+        };
+        Ok(node.wait_until(|view| total(view) == words).await?)
+    }
+
+    async fn use_then_terminate(nodes: [&Handle; 2], http: SocketAddr) -> Result<()> {
+        for node in nodes {
+            let named = |view: &View| view.iter().filter(|m| !m.name().is_empty()).count();
+            node.wait_until(|view| named(view) == 2).await?;
+        }
+        assert_eq!(count(nodes[0], "apple").await?, 1);
+        assert_eq!(count(nodes[1], "apple").await?, 2);
+        wait_for_words(nodes[0], 1).await?;
+        nodes[0].send_event(&NamedEvent::new("reset", ""))?;
+        wait_for_words(nodes[0], 0).await?;
+        assert_eq!(count(nodes[1], "apple").await?, 1);
+
+        let members = tokio::task::spawn_blocking(move || get(http, "/v1/members")).await??;
+        assert!(members.contains(r#""name":"b""#), "{members}");
+        let kill = format!("kill -TERM {}", process::id());
+        assert!(Command::new("sh").args(["-c", &kill]).status()?.success());
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn service_counts_and_leaves_on_sigterm() -> Result<()> {
+        let test = async {
+            let a = start("a", "127.0.0.1:0", &[]).await?;
+            let seeds = [a.identity().socket_addr().to_string()];
+            let b = start("b", "127.0.0.1:0", &seeds).await?;
+            let listener = TcpListener::bind("127.0.0.1:0").await?;
+            let http = listener.local_addr()?;
+            let client = use_then_terminate([&a, &b], http);
+            // Only `a` handles the signal, so that `b` sees it leave.
+            let both = async { tokio::try_join!(run(&a, listener), client) };
+            tokio::select! {
+                biased;
+                outcome = keep_counts(&b) => outcome?,
+                outcome = both => outcome.map(drop)?,
+            }
+            let has_left = |view: &View| view.gone().any(|member| member.state == State::Left);
+            b.wait_until(has_left).await?;
+            Ok(())
+        };
+        tokio::time::timeout(Duration::from_secs(60), test).await?
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn leader_resets_after_an_hour() -> Result<()> {
+        let node = start("a", "127.0.0.1:0", &[]).await?;
+        let mut events = node.user_events::<NamedEvent>();
+        tokio::select! {
+            outcome = reset_hourly(&node) => outcome?,
+            event = events.next() => assert_eq!(event.ok_or("no event")?.value.name, "reset"),
+            () = sleep(Duration::from_secs(3610)) => panic!("no reset"),
+        }
+        Ok(())
+    }
+}
