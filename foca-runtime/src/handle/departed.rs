@@ -16,8 +16,8 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// Removes a departed member from [`View::gone`] before its retention time ends, on this node
-    /// only. Returns whether it was listed.
+    /// Removes a departed member from [`View::gone`](crate::View::gone) before its retention time
+    /// ends, on this node only. Returns whether it was listed.
     ///
     /// ```
     /// use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
@@ -74,8 +74,8 @@ where
         })
     }
 
-    /// Restores a member that failed before this node started into [`View::gone`], on this node
-    /// only.
+    /// Restores a member that failed before this node started into
+    /// [`View::gone`](crate::View::gone), on this node only.
     ///
     /// It stays until it returns or the rest of
     /// [`retain_departed`](crate::NodeConfig::retain_departed) has passed. Returns `false` if the
