@@ -184,13 +184,15 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             node.take_probe_failure(),
             node.core().is_probing_indirectly(),
         );
+        let probe_period = node.config().probe_period;
+        election.reachability.is_isolated =
+            node.diagnostics().isolation.is_isolated(now, probe_period);
         election.run(&Context {
             now,
             members: node,
             handover_delay: node.config().handover_delay,
             stability: &self.stability,
         });
-        let probe_period = node.config().probe_period;
         while let Some(action) = election.poll_action() {
             match action {
                 Action::Ping(peer) => {

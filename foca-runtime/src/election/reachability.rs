@@ -20,6 +20,10 @@ use crate::election::ranking::{Records, Turn};
 /// it. One would turn a burst of packet loss into a change of leader.
 const MISSED_PINGS_MAX: u32 = 2;
 
+/// Number of consecutive pings that all peers must miss before this node concludes that it has only
+/// one-way links. It is higher because peers see the remedy as a restart.
+const ONE_WAY_PINGS: u32 = 6;
+
 pub(crate) struct ReachabilityCheck<I> {
     /// The peers to ping.
     queued: VecDeque<I>,
@@ -34,6 +38,10 @@ pub(crate) struct ReachabilityCheck<I> {
     /// Whether there is a new reason to doubt the quorum, and so to ping all participants.
     is_in_doubt: bool,
     was_probing_indirectly: bool,
+    /// Whether this node receives no datagrams at all.
+    pub(crate) is_isolated: bool,
+    /// Whether one-way links have been reported since a ping last got a response.
+    is_one_way: bool,
 }
 
 impl<I: Addressable> ReachabilityCheck<I> {
@@ -46,6 +54,8 @@ impl<I: Addressable> ReachabilityCheck<I> {
             turn: None,
             is_in_doubt: false,
             was_probing_indirectly: false,
+            is_isolated: false,
+            is_one_way: false,
         }
     }
 
@@ -111,6 +121,15 @@ impl<I: Addressable> ReachabilityCheck<I> {
         self.turn.as_ref().is_some_and(is_blocking)
     }
 
+    /// Returns `true` once if this node receives datagrams, but no peer responds to it. Gossip can
+    /// keep such a node alive, while nobody can pull its election record.
+    pub(crate) fn poll_one_way(&mut self, records: &Records<I>) -> bool {
+        let is_silent = |addr| self.missed.get(addr) >= Some(&ONE_WAY_PINGS);
+        let is_one_way =
+            !self.is_isolated && !self.missed.is_empty() && records.peers.keys().all(is_silent);
+        is_one_way && !replace(&mut self.is_one_way, true)
+    }
+
     /// Handles a completed ping, and repeats it if it was missed. Returns whether it was.
     pub(crate) fn on_response(
         &mut self,
@@ -132,6 +151,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
             *self.missed.entry(addr).or_default() += 1;
             self.queued.push_back(peer);
         } else {
+            self.is_one_way &= !is_active;
             self.on_reached(now, addr);
         }
         is_missed

@@ -277,14 +277,15 @@ impl<I: Addressable> ElectionState<I> {
         let own = self.records.own_position;
         let must_yield = self.is_newcomer && self.records.has_incumbent_behind(own);
         let is_blocking = self.reachability.is_blocking(&self.records);
-        if must_yield || is_blocking || self.records.is_demoted(own) {
+        let is_one_way = self.reachability.poll_one_way(&self.records);
+        if must_yield || is_blocking || is_one_way || self.records.is_demoted(own) {
             // A demotion ends only when the rank changes, even if we are last already.
             self.move_to_back(now, members, own.rank);
             self.settle(context);
         }
         self.must_publish = self.published.as_ref() != Some(&self.records.own);
         let rank = self.records.own_position.rank;
-        self.must_renew = self.legacy_successor.is_some_and(|next| next <= rank);
+        self.must_renew = is_one_way || self.legacy_successor.is_some_and(|next| next <= rank);
     }
 
     pub(crate) fn poll_action(&mut self) -> Option<Action<I>> {

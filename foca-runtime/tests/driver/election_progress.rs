@@ -103,6 +103,34 @@ fn first_candidate_without_its_quorum_steps_down_while_its_application_sleeps() 
 }
 
 #[test]
+fn first_candidate_with_only_one_way_links_steps_down_once() {
+    let mut cluster = Cluster::start(5, 0);
+    // Too large to be pushed, and no peer can pull it.
+    cluster.set_tags(0, "worker", &"x".repeat(2_000));
+    cluster.run(SECOND);
+    cluster.net.cut_one_way(&[0], &[1, 2, 3]);
+    cluster.net.cut_one_way(&[4], &[0]);
+    cluster.run(25 * SECOND);
+    let identity = cluster.members[0].handle.identity();
+    cluster.keeps_leading(1, 30 * SECOND);
+    assert_eq!(cluster.members[0].handle.identity(), identity);
+}
+
+#[test]
+fn isolated_candidate_keeps_its_identity() {
+    let mut cluster = Cluster::start(5, 0);
+    cluster
+        .members
+        .iter()
+        .for_each(|member| member.tolerate(60));
+    cluster.net.cut(&[0], &[1, 2, 3, 4]);
+    cluster.run(30 * SECOND);
+    cluster.net.heal();
+    cluster.run(10 * SECOND);
+    assert_eq!(cluster.members[0].handle.identity().generation(), EPOCH);
+}
+
+#[test]
 fn leadership_passes_over_every_candidate_without_a_quorum() {
     let mut cluster = Cluster::start(7, 0);
     cluster.net.cut(&[0, 1], &[3, 4, 5, 6]);

@@ -115,11 +115,14 @@ impl Net {
 
     /// Drops all datagrams between two groups of sockets, in both directions.
     pub(crate) fn cut(&self, left: &[u16], right: &[u16]) {
+        self.cut_one_way(left, right);
+        self.cut_one_way(right, left);
+    }
+
+    pub(crate) fn cut_one_way(&self, from: &[u16], to: &[u16]) {
         let cuts = &mut self.0.borrow_mut().cuts;
-        for left in left.iter().copied().map(Self::addr) {
-            for right in right.iter().copied().map(Self::addr) {
-                cuts.extend([(left, right), (right, left)]);
-            }
+        for from in from.iter().copied().map(Self::addr) {
+            cuts.extend(to.iter().map(|to| (from, Self::addr(*to))));
         }
     }
 
