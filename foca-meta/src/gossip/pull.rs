@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use foca_core::Instant;
 
-use crate::outbox::{Peer, datagrams_from};
+use crate::outbox::{DATAGRAMS_PER_WANT, Peer, datagrams_from};
 use crate::store::key::Key;
 use crate::wire::entry::{Content, Fragment};
 
@@ -77,8 +77,27 @@ struct Partial<I> {
     base: u32,
     total: usize,
     bytes: Vec<u8>,
+    /// Fragments that arrived ahead of `bytes`, by offset. Without them, reordering would make a
+    /// value take so many round trips that its next version could always arrive first.
+    early: BTreeMap<usize, Vec<u8>>,
     /// The byte offset in the value at which the most recent request starts.
     requested_offset: usize,
+}
+
+impl<I> Partial<I> {
+    /// Adds a fragment, and returns whether `bytes` has grown.
+    fn insert(&mut self, offset: usize, bytes: &[u8]) -> bool {
+        let len = self.bytes.len();
+        if offset <= len || self.early.len() < DATAGRAMS_PER_WANT.into() {
+            self.early.insert(offset, bytes.to_vec());
+        }
+        while let Some(next) = self.early.first_entry()
+            && let Some(overlap) = self.bytes.len().checked_sub(*next.key())
+        {
+            self.bytes.extend(next.remove().iter().skip(overlap));
+        }
+        self.bytes.len() > len
+    }
 }
 
 /// A request for a missing metadata value or event, ready to be sent.
@@ -318,12 +337,12 @@ impl<I: Clone + PartialEq> Pulls<I> {
                 base,
                 total: fragment.total,
                 bytes: Vec::new(),
+                early: BTreeMap::new(),
                 requested_offset: 0,
             }));
         }
         let partial = pull.partial.as_mut()?;
-        if fragment.offset == partial.bytes.len() {
-            partial.bytes.extend_from_slice(fragment.bytes);
+        if partial.insert(fragment.offset, fragment.bytes) {
             pull.attempts = 0;
         }
         if partial.bytes.len() == partial.total {
@@ -429,6 +448,31 @@ mod tests {
             pulls.handle_timeout(now);
             while pulls.next_request(now, TIMEOUT).is_some() {}
         }
+    }
+
+    /// Rule: META-10
+    #[test]
+    fn fragments_are_assembled_in_any_order() {
+        let mut pulls = Pulls::new();
+        let from = Peer::unsolicited(1);
+        pulls.add_announced(7, 1, &from, true);
+        assert!(pulls.next_request(Instant::ZERO, TIMEOUT).is_some());
+        let mut assemble = |offset, bytes| {
+            let fragment = Fragment {
+                owner: 1,
+                version: 1,
+                base: None,
+                total: 7,
+                offset,
+                bytes,
+            };
+            pulls.assemble(7, &from, fragment)
+        };
+        for (offset, bytes) in [(0, b"ab"), (5, b"fg"), (4, b"ef"), (0, b"ab")] {
+            assert_eq!(assemble(offset, bytes), None);
+        }
+        let whole = assemble(2, b"cd").map(|content| content.bytes);
+        assert_eq!(whole, Some(b"abcdefg"[..].into()));
     }
 
     #[test]
