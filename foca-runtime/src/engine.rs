@@ -185,8 +185,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             node.core().is_probing_indirectly(),
         );
         let probe_period = node.config().probe_period;
-        election.reachability.is_isolated =
-            node.diagnostics().isolation.is_isolated(now, probe_period);
+        let is_isolated = node.diagnostics().isolation.is_isolated(now, probe_period);
+        election.reachability.on_network(is_isolated, probe_period);
         election.run(&Context {
             now,
             members: node,

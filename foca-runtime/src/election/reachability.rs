@@ -39,7 +39,8 @@ pub(crate) struct ReachabilityCheck<I> {
     is_in_doubt: bool,
     was_probing_indirectly: bool,
     /// Whether this node receives no datagrams at all.
-    pub(crate) is_isolated: bool,
+    is_isolated: bool,
+    probe_period: Duration,
     /// Whether one-way links have been reported since a ping last got a response.
     is_one_way: bool,
 }
@@ -55,6 +56,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
             is_in_doubt: false,
             was_probing_indirectly: false,
             is_isolated: false,
+            probe_period: Duration::ZERO,
             is_one_way: false,
         }
     }
@@ -66,6 +68,11 @@ impl<I: Addressable> ReachabilityCheck<I> {
         let is_indirect = is_indirect && self.turn.is_some();
         let needs_relay = !replace(&mut self.was_probing_indirectly, is_indirect) && is_indirect;
         self.is_in_doubt |= has_failed || needs_relay;
+    }
+
+    pub(crate) const fn on_network(&mut self, is_isolated: bool, probe_period: Duration) {
+        self.is_isolated = is_isolated;
+        self.probe_period = probe_period;
     }
 
     /// Queues pings to all election participants if the quorum is in doubt. Returns whether a
@@ -80,8 +87,15 @@ impl<I: Addressable> ReachabilityCheck<I> {
                 .filter(|(addr, _)| !pinged.contains(addr));
             self.queued.extend(others.map(|(_, peer)| peer.id.clone()));
         }
+        let delay = self.return_delay(delay);
         let expired = self.returned.partition_point(|(at, _)| *at + delay <= now);
         self.returned.drain(..expired).count() > 0
+    }
+
+    /// Returns how long a returned peer does not count. The sides of a partition merge at the pace
+    /// of the probe period, which may be longer than the handover delay.
+    fn return_delay(&self, handover_delay: Duration) -> Duration {
+        handover_delay.max(self.probe_period * 2)
     }
 
     pub(crate) fn poll_ping(&mut self) -> Option<I> {
@@ -130,7 +144,8 @@ impl<I: Addressable> ReachabilityCheck<I> {
         is_one_way && !replace(&mut self.is_one_way, true)
     }
 
-    /// Handles a completed ping, and repeats it if it was missed. Returns whether it was.
+    /// Handles a completed ping, and repeats it if it was missed. Returns whether that can change
+    /// the result of an election.
     pub(crate) fn on_response(
         &mut self,
         now: Instant,
@@ -154,7 +169,12 @@ impl<I: Addressable> ReachabilityCheck<I> {
             self.is_one_way &= !is_active;
             self.on_reached(now, addr);
         }
-        is_missed
+        is_missed || self.awaits_turn()
+    }
+
+    /// Returns whether this node is first in line, but has not led yet.
+    fn awaits_turn(&self) -> bool {
+        self.turn.as_ref().is_some_and(|turn| !turn.has_led)
     }
 
     fn on_reached(&mut self, now: Instant, addr: MemberKey) {
@@ -178,10 +198,14 @@ impl<I: Addressable> ReachabilityCheck<I> {
     /// Returns the active peers that do not count towards a quorum.
     pub(crate) fn unreachable(&self) -> BTreeSet<MemberKey> {
         let returned = self.returned.iter().map(|(_, addr)| addr);
-        self.missed.keys().chain(returned).copied().collect()
+        // A successor needs responses, because its pings may outlast the handover delay.
+        let pinged = self.pending.values().filter(|_| self.awaits_turn());
+        let known = self.missed.keys().chain(returned).copied();
+        known.chain(pinged.map(MemberKey::new)).collect()
     }
 
     pub(crate) fn poll_timeout(&self, delay: Duration) -> Option<Instant> {
+        let delay = self.return_delay(delay);
         self.returned.front().map(|(at, _)| *at + delay)
     }
 }

@@ -65,6 +65,14 @@ impl Cluster {
         self.net.run(&mut Vec::from_iter(&mut self.members), time);
     }
 
+    /// Makes probes and pings take longer than the handover delay.
+    fn use_wan(&mut self) {
+        for member in &self.members {
+            member.handle.set_config(Config::wan()).expect("allowed");
+        }
+        self.run(10 * SECOND);
+    }
+
     fn set_tags(&self, n: usize, role: &str, load: &str) {
         let tags = [("role", role), ("load", load)];
         self.members[n].handle.set_tags(tags).expect("valid tags");
@@ -128,6 +136,38 @@ fn isolated_candidate_keeps_its_identity() {
     cluster.net.heal();
     cluster.run(10 * SECOND);
     assert_eq!(cluster.members[0].handle.identity().generation(), EPOCH);
+}
+
+#[test]
+fn successor_in_a_minority_waits_for_its_pings() {
+    let mut cluster = Cluster::start(5, 0);
+    cluster.use_wan();
+    cluster.net.cut(&[0, 1], &[2, 3, 4]);
+    cluster.elections[0].step_down();
+    for _ in 0..20 {
+        cluster.run(SECOND / 2);
+        assert!(!cluster.leaders().contains(&1));
+    }
+}
+
+#[test]
+fn returned_peer_counts_after_two_probe_periods() {
+    let mut cluster = Cluster::start(2, 0);
+    cluster.use_wan();
+    cluster.net.cut(&[0], &[1]);
+    cluster.run(200 * SECOND);
+    cluster.net.heal();
+    let is_alone = |member: &Member| member.handle.members_count() == 0;
+    assert!(cluster.members.iter().all(is_alone));
+    for _ in 0..120 {
+        if cluster.members.iter().all(is_alone) {
+            cluster.run(SECOND);
+        }
+    }
+    cluster.run(8 * SECOND);
+    assert!(cluster.leaders().is_empty());
+    cluster.run(15 * SECOND);
+    assert_eq!(cluster.leaders().len(), 1);
 }
 
 #[test]
