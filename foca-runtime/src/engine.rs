@@ -25,6 +25,10 @@ use crate::view::publisher::Publisher;
 /// however short the probe period is.
 const STALL_MIN: Duration = Duration::from_secs(1);
 
+/// The longest pause of its quorum that a candidate waits for. A leader on the minority side of a
+/// partition must stop soon, because a firewall that rejects probes voids the majority's tolerance.
+const QUORUM_PAUSE_MAX: Duration = Duration::from_secs(3);
+
 pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) node: Node<I, C, B>,
     /// Created when a view is first requested. The trait object lets nodes without views use
@@ -198,7 +202,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
                 Action::Ping(peer) => {
                     // Long enough for two retransmissions. A candidate steps down after two missed
                     // pings, so each waits for half of a tolerated pause.
-                    let timeout = probe_period * 3 / 2 + tolerated_pause(node.config()) / 2;
+                    let timeout = probe_period * 3 / 2
+                        + tolerated_pause(node.config()).min(QUORUM_PAUSE_MAX) / 2;
                     let sent = node.query(now, &peer, (PING_QUERY, &[]), timeout);
                     election.reachability.on_ping(now, peer, sent.ok());
                 }

@@ -259,7 +259,8 @@ pub struct Settings {
     #[cfg(feature = "extensions")]
     pub handover_delay: Duration,
     /// Whether `foca-runtime` also waits for `pause_tolerance` before its health check reports a
-    /// stall, and before a candidate that cannot reach its quorum steps down. False by default.
+    /// stall, and for up to three seconds of it before a candidate that cannot reach its quorum
+    /// steps down. False by default.
     #[cfg(feature = "extensions")]
     pub runtime_tolerates_pauses: bool,
 }

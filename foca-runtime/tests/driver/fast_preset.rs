@@ -69,6 +69,16 @@ fn leader_keeps_its_rank_through_a_tolerated_pause_of_its_quorum() {
 }
 
 #[test]
+fn long_pause_tolerance_does_not_prolong_a_minority_leader() {
+    let config = Config::fast().with(|new| new.pause_tolerance = 60 * SECOND);
+    let net = Net::new();
+    let mut members = start(&net, &config.expect("valid"));
+    net.cut(&[0], &[1, 2]);
+    run(&net, &mut members, 3 * SECOND);
+    assert!(!leads(&members[0]));
+}
+
+#[test]
 fn tolerated_pause_is_no_stall() {
     for (config, seconds) in [(Config::fast(), 5), (tuned_lan(), 2)] {
         let timeout = SECOND * seconds;
