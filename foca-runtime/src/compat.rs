@@ -323,7 +323,7 @@ mod tests {
     fn handle(config: NodeConfig<NodeId, PostcardCodec>) -> Handle {
         let node = Node::new(config, Instant::ZERO).expect("a valid configuration");
         Handle::new(Shared::new(
-            crate::engine::Engine::new(node, Default::default(), Instant::ZERO),
+            crate::engine::Engine::new(node, Default::default()),
             8,
             None,
             None,

@@ -42,7 +42,11 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     stop_by: Option<Instant>,
     /// Number of live streams of incoming queries. Queries are declined while there is none.
     pub(crate) query_streams: usize,
-    pub(crate) output: Output<I>,
+    /// Output for the application, which the driver takes.
+    pub(crate) member_events: Vec<Event<I>>,
+    pub(crate) user_events: Vec<UserEvent<I>>,
+    /// The results of outgoing queries, by query ID.
+    pub(crate) responses: Vec<(u32, QueryResult)>,
 }
 
 /// The view, and the election state once the application uses an election.
@@ -51,29 +55,7 @@ struct Observers<I: Addressable> {
     election: Option<Box<ElectionState<I>>>,
 }
 
-/// What the node has produced for the application.
-pub(crate) struct Output<I> {
-    pub(crate) member_events: Vec<Event<I>>,
-    pub(crate) user_events: Vec<UserEvent<I>>,
-    /// The results of outgoing queries, by query ID.
-    pub(crate) responses: Vec<(u32, Result<Vec<u8>, QueryError>)>,
-}
-
-impl<I> Output<I> {
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.member_events.is_empty() && self.user_events.is_empty() && self.responses.is_empty()
-    }
-}
-
-impl<I> Default for Output<I> {
-    fn default() -> Self {
-        Self {
-            member_events: Vec::new(),
-            user_events: Vec::new(),
-            responses: Vec::new(),
-        }
-    }
-}
+pub(crate) type QueryResult = Result<Vec<u8>, QueryError>;
 
 /// The lifecycle phase of the driver.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -85,16 +67,18 @@ pub(crate) enum Phase {
 
 /// The flow of data.
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
-    pub(crate) fn new(node: Node<I, C, B>, retention: Retention, now: Instant) -> Self {
+    pub(crate) fn new(node: Node<I, C, B>, retention: Retention) -> Self {
         Self {
-            stability: Stability::new(now, node.identity().generation()),
+            stability: Stability::new(node.now(), node.identity().generation()),
             node,
             observers: None,
             retention,
             phase: Phase::Running,
             stop_by: None,
             query_streams: 0,
-            output: Output::default(),
+            member_events: Vec::new(),
+            user_events: Vec::new(),
+            responses: Vec::new(),
         }
     }
 
@@ -134,17 +118,17 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let now = self.node.now();
         let node = &mut self.node;
         let mut observers = Observers::of(&mut self.observers);
-        let first = self.output.member_events.len();
+        let first = self.member_events.len();
         while let Some(event) = node.poll_event() {
             if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
                 self.stability.on_change(now);
             }
-            self.output.member_events.push(event);
+            self.member_events.push(event);
         }
         // Until all events are polled, a new generation can appear to have the metadata of the old
         // one.
         if let Some(observers) = &mut observers {
-            for event in &self.output.member_events[first..] {
+            for event in &self.member_events[first..] {
                 observers.publisher.refresh(node, event);
             }
         }
@@ -157,8 +141,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             }
         }
         node.log_mtu_black_hole();
-        self.output
-            .user_events
+        self.user_events
             .extend(std::iter::from_fn(|| node.poll_user_event()));
         while self.query_streams == 0
             && let Some(query) = node.poll_query()
@@ -170,7 +153,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             if let Some(election) = &mut election {
                 election.on_response(now, query_id, response.as_ref().err());
             }
-            self.output.responses.push((query_id, response));
+            self.responses.push((query_id, response));
         }
         self.run_election();
     }
@@ -237,6 +220,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let waiting = observers.publisher.publish(&self.node, is_last, must_wake);
         observers.feed_election(&self.node);
         waiting
+    }
+
+    pub(crate) const fn has_output(&self) -> bool {
+        !(self.member_events.is_empty() && self.user_events.is_empty() && self.responses.is_empty())
     }
 
     /// Returns the view's publisher, if a view is being maintained.
@@ -326,7 +313,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
 
     fn is_member(&self) -> bool {
         let is_active = matches!(self.node.status(), Status::Alone | Status::Joined);
-        is_active && self.phase == Phase::Running && !self.node.leaving().is_flushing()
+        is_active && self.phase == Phase::Running && !self.node.leaving.is_flushing()
     }
 
     /// Starts a graceful leave, which first flushes user events and metadata until `flush_by` at
@@ -357,10 +344,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Completes a leave whose notices have all reached the network, and returns whether there was
     /// one. This ends a shutdown.
     pub(crate) fn finish_leave(&mut self) -> bool {
-        let is_complete = self
-            .node
-            .leaving_mut()
-            .advance(Stage::Notified, Stage::Complete);
+        let is_complete = self.node.leaving.advance(Stage::Notified, Stage::Complete);
         if is_complete && self.stop_by.is_some() {
             self.stop();
         }
@@ -374,23 +358,21 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let by = now + timeout;
         self.leave(flush_deadline(now, timeout));
         // If an earlier leave is complete, report it again so that the driver stops.
-        self.node
-            .leaving_mut()
-            .advance(Stage::Complete, Stage::Notified);
+        self.node.leaving.advance(Stage::Complete, Stage::Notified);
         self.stop_by = Some(self.stop_by.map_or(by, |earlier| earlier.min(by)));
     }
 
     /// Rejoins the cluster as `next`. This cancels a leave, but a shutdown leaves again.
     pub(crate) fn rejoin(&mut self, next: I) -> Result<(), IdentityError> {
         let now = self.node.now();
-        if self.node.leaving().is_flushing() && next == *self.node.identity() {
+        if self.node.leaving.is_flushing() && next == *self.node.identity() {
             // The core accepts the current identity again only after a leave.
             self.node.leave(now);
         }
         self.update();
         self.node.set_identity(now, next)?;
         if self.phase == Phase::Running {
-            self.node.leaving_mut().forget_recipients();
+            self.node.leaving.forget_recipients();
         }
         if let Some(by) = self.stop_by {
             self.leave(flush_deadline(now, by.duration_since(now)));

@@ -111,6 +111,14 @@ impl<T> Watch<T> {
         outcome
     }
 
+    /// Is ready if `condition` holds, and registers for the next change otherwise.
+    pub(crate) fn poll_until(&self, cx: &mut Context<'_>, condition: fn(&T) -> bool) -> Poll<()> {
+        self.poll(cx, |value| match condition(value) {
+            true => Poll::Ready(()),
+            false => Poll::Pending,
+        })
+    }
+
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut T) -> R) -> R {
         self.watched.with(access)
     }
@@ -118,8 +126,11 @@ impl<T> Watch<T> {
     pub(crate) fn change(&self, change: impl FnOnce(&mut T)) {
         self.watched.change(change);
     }
+}
 
-    pub(crate) fn resubscribe(&self) -> Self {
+/// The clone is an independent subscription.
+impl<T> Clone for Watch<T> {
+    fn clone(&self) -> Self {
         self.watched.watch()
     }
 }

@@ -44,7 +44,7 @@ pub fn start<I: Addressable, C: Codec<I>, B: Broadcasts<I>, T: Io<Endpoint<I>>>(
     let resolver = config.common.resolver.clone();
     let address_probe = config.common.address_probe.clone();
     let retention = config.common.retention;
-    let engine = Engine::new(Node::new(config, now)?, retention, now);
+    let engine = Engine::new(Node::new(config, now)?, retention);
     let shared = Shared::new(engine, events_max, io.clock(), io.metrics());
     Ok((
         Handle::new(shared.clone()),

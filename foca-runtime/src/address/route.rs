@@ -210,9 +210,6 @@ impl Timer {
     }
 
     fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
-        self.0.poll(cx, |has_fired| match has_fired {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
-        })
+        self.0.poll_until(cx, |has_fired| *has_fired)
     }
 }

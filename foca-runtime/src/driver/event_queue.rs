@@ -15,7 +15,7 @@ use crate::notify::{Watch, Watched};
 pub(crate) struct EventQueue<I> {
     queue: VecDeque<Event<I>>,
     events_max: usize,
-    ended: bool,
+    pub(crate) ended: bool,
     pub(crate) lost: u64,
 }
 
@@ -58,14 +58,6 @@ impl<I> EventQueue<I> {
         self.queue.pop_front()
     }
 
-    pub(crate) const fn poll_end(&self) -> Poll<()> {
-        if self.ended {
-            Poll::Ready(())
-        } else {
-            Poll::Pending
-        }
-    }
-
     fn next(&mut self) -> Poll<Option<Event<I>>> {
         match self.pop() {
             None if !self.ended => Poll::Pending,
@@ -99,7 +91,7 @@ impl<I> Events<I> {
 
 impl<I> Clone for Events<I> {
     fn clone(&self) -> Self {
-        Self(self.0.resubscribe())
+        Self(self.0.clone())
     }
 }
 

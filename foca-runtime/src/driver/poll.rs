@@ -156,18 +156,16 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let (mut state, sent) = self.send(cx, &shared, state);
         work = work.max(sent);
         has_progressed |= state.engine.leave_if_flushed();
-        let publication = state.publish();
+        state.engine.update();
+        let view_subscribers = state.engine.publish_view();
         // After any work, another round follows at once.
         let due = match has_progressed || work != Work::Nothing {
             true => Some(now),
             false => state.engine.poll_timeout(),
         };
-        let is_notified = state.engine.node.leaving().stage() == Stage::Notified;
+        let is_notified = state.engine.node.leaving.stage() == Stage::Notified;
         self.stall_timeout = stall_timeout(state.engine.node.config());
-        drop(state);
-        if let Some(publication) = publication {
-            shared.deliver(publication);
-        }
+        shared.deliver(state, view_subscribers);
 
         if is_notified && self.unsent.is_none() && self.io.is_flushed() {
             shared.finish_leave();
@@ -403,7 +401,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
     ) -> bool {
         let Err(error) = result else {
             state.stats.datagrams_sent += 1;
-            state.engine.node.leaving_mut().on_sent(to);
+            state.engine.node.leaving.on_sent(to);
             return true;
         };
         tracing::trace!(%error, %to, "sending failed");

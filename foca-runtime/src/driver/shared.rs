@@ -1,18 +1,18 @@
 //! State shared between a driver and its handles.
 
+use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::Waker;
 
 use foca_core::{Broadcasts, Codec, Instant};
-use foca_meta::Meta;
+use foca_meta::{Meta, QueryError};
 
 use crate::Addressable;
 use crate::driver::event_queue::EventQueue;
-use crate::driver::pending_queries::{CompletedQueries, PendingQueries};
 use crate::driver::stats::DriverStats;
 use crate::driver::watchdog::{Watchdog, stall_timeout};
-use crate::engine::{Engine, Output, Phase};
+use crate::engine::{Engine, Phase, QueryResult};
 use crate::io::adapter::WriteMetrics;
 use crate::io::clock::Clock;
 use crate::metadata::user_events::EventLog;
@@ -39,7 +39,8 @@ pub(crate) type Guard<'a, I, C, B> = MutexGuard<'a, LockedState<I, C, B>>;
 pub(crate) struct LockedState<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) engine: Engine<I, C, B>,
     pub(crate) stats: DriverStats,
-    pub(crate) pending_queries: PendingQueries,
+    /// The slots through which tasks receive the responses to their queries, by query ID.
+    pub(crate) pending_queries: BTreeMap<u32, Arc<Watched<Option<QueryResult>>>>,
     /// Taken and woken by the next command.
     driver: Option<Waker>,
 }
@@ -59,7 +60,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let state = LockedState {
             engine,
             stats: DriverStats::default(),
-            pending_queries: PendingQueries::default(),
+            pending_queries: BTreeMap::new(),
             driver: None,
         };
         Arc::new(Self {
@@ -120,27 +121,37 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         })
     }
 
-    /// Passes the node's output to subscribers. The view is updated before events are queued, so
-    /// that the reader of an event finds its effect in the view.
-    pub(crate) fn deliver(&self, publication: Publication<I>) {
-        let Publication {
-            view_subscribers,
-            completed,
-            has_query,
-            output,
-        } = publication;
+    /// Releases the node lock, because wakers are foreign code, and passes the engine's output to
+    /// subscribers. The view is published first, so that the reader of an event finds its effect
+    /// there.
+    pub(crate) fn deliver(&self, mut state: Guard<'_, I, C, B>, view_subscribers: Wakers) {
+        let has_query = state.engine.node.meta().is_some_and(Meta::has_query);
+        // Most rounds only answer a probe.
+        if view_subscribers.is_empty() && !has_query && !state.engine.has_output() {
+            return;
+        }
+        let member_events = take(&mut state.engine.member_events);
+        let user_events = take(&mut state.engine.user_events);
+        let responses: Vec<_> = take(&mut state.engine.responses)
+            .into_iter()
+            .filter_map(|(id, response)| Some((state.pending_queries.remove(&id)?, response)))
+            .collect();
+        drop(state);
+
         view_subscribers.wake();
-        completed.deliver();
+        for (slot, response) in responses {
+            slot.change(|slot| *slot = Some(response));
+        }
         if has_query {
             self.queries.change(|_| ());
         }
-        if !output.user_events.is_empty() {
-            let events = output.user_events.into_iter();
+        if !user_events.is_empty() {
+            let events = user_events.into_iter();
             self.user_events
                 .change(|log| events.for_each(|event| log.push(event)));
         }
-        if !output.member_events.is_empty() {
-            let events = output.member_events.into_iter();
+        if !member_events.is_empty() {
+            let events = member_events.into_iter();
             self.events
                 .change(|queue| events.for_each(|event| queue.push(event)));
         }
@@ -177,12 +188,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     pub(crate) fn end(&self) {
         let mut state = self.lock();
         state.engine.end();
-        let publication = state.publish();
+        state.engine.update();
+        let view_subscribers = state.engine.publish_view();
         let driver = state.driver.take();
-        drop(state);
+        self.deliver(state, view_subscribers);
         drop(driver);
-        if let Some(publication) = publication {
-            self.deliver(publication);
+        let unanswered = take(&mut self.lock().pending_queries);
+        for slot in unanswered.into_values() {
+            slot.change(|slot| *slot = Some(Err(QueryError::Stopped)));
         }
         self.queries.change(|has_ended| *has_ended = true);
         self.events.change(EventQueue::end);
@@ -199,36 +212,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
             Some(_) | None => self.driver.replace(waker.clone()),
         }
     }
-
-    /// Updates the engine and publishes the view. Returns the rest for [`Shared::deliver`], unless
-    /// there is nothing, as in most rounds.
-    pub(crate) fn publish(&mut self) -> Option<Publication<I>> {
-        self.engine.update();
-        let view_subscribers = self.engine.publish_view();
-        let has_query = self.engine.node.meta().is_some_and(Meta::has_query);
-        let has_ended = self.engine.phase() == Phase::Ended;
-        if view_subscribers.is_empty() && !has_query && !has_ended && self.engine.output.is_empty()
-        {
-            return None;
-        }
-        let mut output = take(&mut self.engine.output);
-        Some(Publication {
-            view_subscribers,
-            completed: self
-                .pending_queries
-                .complete(take(&mut output.responses), has_ended),
-            has_query,
-            output,
-        })
-    }
-}
-
-/// The output of a round. It is delivered outside the node lock, because wakers are foreign code.
-pub(crate) struct Publication<I> {
-    view_subscribers: Wakers,
-    completed: CompletedQueries,
-    has_query: bool,
-    output: Output<I>,
 }
 
 struct WakeOnDrop(Option<Waker>);
@@ -251,7 +234,7 @@ mod tests {
         let id = NodeId::new("127.0.0.1:7000".parse().unwrap(), 1);
         let now = Instant::from_micros(100);
         let node = Node::new(NodeConfig::new(id, PostcardCodec), now).unwrap();
-        Shared::new(Engine::new(node, Default::default(), now), 8, clock, None)
+        Shared::new(Engine::new(node, Default::default()), 8, clock, None)
     }
 
     #[test]

@@ -43,7 +43,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub fn readiness(&self) -> Readiness {
         self.shared()
             .command(|state, now| match state.engine.phase() {
-                Phase::Running if state.engine.node.leaving().is_flushing() => Readiness::Leaving,
+                Phase::Running if state.engine.node.leaving.is_flushing() => Readiness::Leaving,
                 Phase::Running => state.engine.node.readiness(now),
                 Phase::Stopping | Phase::Ended => Readiness::Stopped,
             })
@@ -79,7 +79,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn status(&self) -> Status {
         let state = self.shared().lock();
-        match state.engine.node.leaving().is_flushing() {
+        match state.engine.node.leaving.is_flushing() {
             true => Status::Left,
             false => state.engine.node.status(),
         }

@@ -152,11 +152,11 @@ where
     async fn wait_for<T>(&self, check: impl Fn(Outcome<I>) -> Option<T>) -> Result<T, Ended> {
         poll_fn(|cx| {
             // Register the waker first, so that a change during the evaluation is not missed.
-            let ended = self.latest.poll(cx, |latest| match latest.is_last {
-                true => Poll::Ready(Err(Ended)),
-                false => Poll::Pending,
-            });
-            check(self.evaluate()).map_or(ended, |output| Poll::Ready(Ok(output)))
+            let ended = self.latest.poll_until(cx, |latest| latest.is_last);
+            match check(self.evaluate()) {
+                Some(output) => Poll::Ready(Ok(output)),
+                None => ended.map(|()| Err(Ended)),
+            }
         })
         .await
     }
@@ -169,7 +169,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Clone for Election<I, C, B> 
             node: self.node.clone(),
             is_candidate: Arc::clone(&self.is_candidate),
             quorum: self.quorum,
-            latest: self.latest.resubscribe(),
+            latest: self.latest.clone(),
             seen: self.seen.clone(),
         }
     }
@@ -289,7 +289,7 @@ mod tests {
         let config = NodeConfig::new(id(1, 10), PostcardCodec);
         let node = Node::new(config, Instant::ZERO).expect("a valid configuration");
         let node = Handle::new(Shared::new(
-            Engine::new(node, Default::default(), Instant::ZERO),
+            Engine::new(node, Default::default()),
             8,
             None,
             None,

@@ -1,7 +1,6 @@
 //! The [`Handle`] methods that expose the protocol directly.
 
 use std::future::poll_fn;
-use std::task::Poll;
 
 use foca_core::{
     Accepted, AnnounceError, BroadcastError, Broadcasts, Codec, Event, IdentityError, Member,
@@ -129,18 +128,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// indefinitely.
     pub async fn left(&self) {
         let watch = self.shared().leave_done.watch();
-        let is_over = |is_over: &mut bool| match is_over {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
-        };
-        poll_fn(|cx| watch.poll(cx, is_over)).await;
+        poll_fn(|cx| watch.poll_until(cx, |is_over| *is_over)).await;
     }
 
     /// Returns the number of peers that the leave notice was sent to. If it is zero although the
     /// node had peers, those peers will report the node as failed.
     #[must_use]
     pub fn leave_recipients(&self) -> usize {
-        self.shared().lock().engine.node.leaving().recipients()
+        self.shared().lock().engine.node.leaving.recipients()
     }
 
     /// Stops the driver at its next poll, so that peers report this node as failed. To exit, use

@@ -1,7 +1,7 @@
 //! The node's counters, and their Prometheus text format.
 
 use std::cmp::Reverse;
-use std::hash::Hasher as _;
+use std::sync::Arc;
 
 use foca_core::{Broadcasts, Codec, Metric, Reading, State, Stats};
 use foca_meta::MetaStats;
@@ -109,44 +109,29 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
 }
 
 fn write_members<I: Addressable>(writer: &mut PrometheusWriter, view: &View<I>) {
+    let in_state = |state| view.roster().filter(move |member| member.state == state);
     writer.describe("foca_members", MetricKind::Gauge, "Members, by state.");
     for state in [State::Alive, State::Suspect, State::Down, State::Left] {
-        let count = view.roster().filter(|member| member.state == state).count();
+        let count = in_state(state).count();
         writer.sample("foca_members", &[("state", state_name(state))], count);
     }
     let name = "foca_member_down_timestamp_seconds";
-    write_departed(
-        writer,
-        view,
-        State::Down,
-        name,
-        "When a member was declared down.",
-    );
+    let down = in_state(State::Down).collect();
+    write_departed(writer, name, "When a member was declared down.", down);
+
+    let mut left: Vec<_> = in_state(State::Left).collect();
+    left.sort_by_key(|member| Reverse(member.since()));
+    left.truncate(LEFT_LISTED_MAX);
     let name = "foca_member_left_timestamp_seconds";
-    write_departed(
-        writer,
-        view,
-        State::Left,
-        name,
-        "When a member left gracefully.",
-    );
+    write_departed(writer, name, "When a member left gracefully.", left);
 }
 
 fn write_departed<I: Addressable>(
     writer: &mut PrometheusWriter,
-    view: &View<I>,
-    state: State,
     name: &str,
     help: &str,
+    departed: Vec<Arc<MemberView<I>>>,
 ) {
-    let mut departed: Vec<_> = view
-        .roster()
-        .filter(|member| member.state == state)
-        .collect();
-    if state == State::Left {
-        departed.sort_by_key(|member| Reverse(member.since()));
-        departed.truncate(LEFT_LISTED_MAX);
-    }
     if !departed.is_empty() {
         writer.describe(name, MetricKind::Gauge, help);
     }
@@ -189,10 +174,8 @@ impl<I: Addressable> View<I> {
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         let of_member = |member: &MemberView<I>| {
-            let mut hasher = SipHasher13::new();
             let id = format!("{}#{}", member.id.endpoint(), member.id.generation());
-            hasher.write(id.as_bytes());
-            hasher.finish()
+            SipHasher13::new().hash(id.as_bytes())
         };
         self.iter().map(of_member).fold(0, u64::wrapping_add) & 0xFFFF_FFFF_FFFF
     }

@@ -13,8 +13,7 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 use foca_meta::{QueryError, RESPONSE_BYTES_MAX};
 use futures_core::Stream;
 
-use crate::driver::pending_queries::QueryResult;
-use crate::engine::Phase;
+use crate::engine::{Phase, QueryResult};
 use crate::notify::{Watch, Watched};
 use crate::{Addressable, Handle, NodeId};
 
@@ -51,22 +50,16 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         payload: &[u8],
         timeout: Duration,
     ) -> Result<Vec<u8>, QueryError> {
-        let (query_id, slot) = self
-            .shared()
-            .command(|state, now| match state.engine.phase() {
-                Phase::Running => {
-                    let query_id =
-                        state
-                            .engine
-                            .node
-                            .query(now, member, (name, payload), timeout)?;
-                    let slot = Watched::new(None);
-                    let waiting = &mut state.pending_queries.waiting;
-                    waiting.insert(query_id, Arc::clone(&slot));
-                    Ok((query_id, slot))
-                }
-                Phase::Stopping | Phase::Ended => Err(QueryError::Stopped),
-            })?;
+        let slot = Watched::new(None);
+        let query_id = self.shared().command(|state, now| {
+            if state.engine.phase() != Phase::Running {
+                return Err(QueryError::Stopped);
+            }
+            let node = &mut state.engine.node;
+            let query_id = node.query(now, member, (name, payload), timeout)?;
+            state.pending_queries.insert(query_id, Arc::clone(&slot));
+            Ok(query_id)
+        })?;
         let _question = CancelOnDrop {
             node: self,
             query_id,
@@ -116,12 +109,7 @@ struct CancelOnDrop<'a, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
     fn drop(&mut self) {
         let mut state = self.node.shared().lock();
-        if state
-            .pending_queries
-            .waiting
-            .remove(&self.query_id)
-            .is_some()
-        {
+        if state.pending_queries.remove(&self.query_id).is_some() {
             state.engine.node.cancel_query(self.query_id);
         }
     }
@@ -149,10 +137,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
 
     fn poll(&self, cx: &mut Context<'_>) -> Poll<Option<Query<I, C, B>>> {
         // Register the waker first, so that a query that arrives meanwhile is not missed.
-        let ended = self.ended.poll(cx, |ended| match ended {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
-        });
+        let ended = self.ended.poll_until(cx, |has_ended| *has_ended);
         let query = self.node.shared().lock().engine.node.poll_query();
         match query {
             Some(query) => Poll::Ready(Some(Query::new(query, self.node.clone()))),

@@ -86,7 +86,7 @@ impl Lookup {
             self.running.insert(name.clone());
             let resolver = self.resolver.clone();
             let mut pending = Pending {
-                results: self.results.resubscribe(),
+                results: self.results.clone(),
                 name,
                 found: None,
             };

@@ -37,7 +37,7 @@ pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     foca: Foca<I, C, B>,
     extension: Box<Extension<I>>,
     joining: Join<I, C, B>,
-    leaving: Leave<Endpoint<I>>,
+    pub(crate) leaving: Leave<Endpoint<I>>,
     diagnostics: Diagnostics<I>,
     encryption: Encryption,
     /// The latest known time.
@@ -439,14 +439,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Returns whether a probe has failed since the previous call.
     pub(crate) fn take_probe_failure(&mut self) -> bool {
         std::mem::take(&mut self.diagnostics.probe_failures.has_new)
-    }
-
-    pub(crate) const fn leaving(&self) -> &Leave<Endpoint<I>> {
-        &self.leaving
-    }
-
-    pub(crate) const fn leaving_mut(&mut self) -> &mut Leave<Endpoint<I>> {
-        &mut self.leaving
     }
 }
 

@@ -103,10 +103,7 @@ pub(super) fn run_with<T: Testbed>(
     let ended = Arc::clone(&run_state);
     testbed.spawn(async move {
         let end = poll_fn(|cx| {
-            let killed = watch.poll(cx, |run_state| match run_state {
-                RunState::Killed => Poll::Ready(()),
-                RunState::Running | RunState::Ended(_) => Poll::Pending,
-            });
+            let killed = watch.poll_until(cx, |state| matches!(state, RunState::Killed));
             if killed.is_ready() {
                 return Poll::Ready(None);
             }

@@ -60,6 +60,10 @@ impl<I: Addressable> Update<I> {
 /// Updates are coalesced instead of queued. A slow subscriber always converges on the current view,
 /// but misses members that joined and departed in between. Use [`Events`](crate::Events) to see
 /// every transition.
+///
+/// A clone is an independent subscription. Its next update starts from the same view as the
+/// original's.
+#[derive(Clone)]
 pub struct Updates<I: Addressable = NodeId> {
     latest: Watch<Latest<I>>,
     /// The most recently returned view. `None` before the first update, which is delivered even if
@@ -131,17 +135,6 @@ impl<I: Addressable> Updates<I> {
             changes,
             earlier,
         })
-    }
-}
-
-/// The clone is an independent subscription. Its next update starts from the same view as the
-/// original's.
-impl<I: Addressable> Clone for Updates<I> {
-    fn clone(&self) -> Self {
-        Self {
-            latest: self.latest.resubscribe(),
-            seen: self.seen.clone(),
-        }
     }
 }
 
