@@ -1,6 +1,8 @@
 //! Error types of node operations.
 
 /// Declares error enums, with a message for each variant.
+#[doc(hidden)]
+#[macro_export]
 macro_rules! errors {
     ($(
         $(#[$doc:meta])*
@@ -31,8 +33,6 @@ macro_rules! errors {
         impl core::error::Error for $name {}
     )+};
 }
-
-pub(crate) use errors;
 
 errors! {
     /// Error returned by [`Foca::announce`](crate::Foca::announce).

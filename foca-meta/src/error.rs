@@ -4,36 +4,33 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// An error from setting the local node's metadata.
-#[derive(Clone, Copy, Eq, PartialEq)]
-#[non_exhaustive]
-pub enum MetaError {
-    /// The value exceeds [`VALUE_BYTES_MAX`](crate::VALUE_BYTES_MAX).
-    TooLong,
-    /// `postcard` cannot serialize the value's type.
-    Encoding,
-    /// The node uses `Wire::Foca2`, which cannot carry metadata.
-    NeedsNative,
-    /// The node has stopped.
-    Stopped,
-}
-
-/// An error from sending a user event.
-#[derive(Clone, Copy, Eq, PartialEq)]
-#[non_exhaustive]
-pub enum EventError {
-    /// The event exceeds [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX) or does not fit into a
-    /// datagram.
-    TooLong,
-    /// The node is still gossiping [`EVENTS_PENDING_MAX`](crate::EVENTS_PENDING_MAX) of its earlier
-    /// events.
-    TooMany,
-    /// The node is leaving, has left, or was permanently declared down.
-    Stopped,
-    /// `postcard` cannot serialize the event's type.
-    Encoding,
-    /// The node uses `Wire::Foca2`, which cannot carry events.
-    NeedsNative,
+foca_core::errors! {
+    /// An error from setting the local node's metadata.
+    MetaError {
+        /// The value exceeds [`VALUE_BYTES_MAX`](crate::VALUE_BYTES_MAX).
+        TooLong => "metadata is limited to 65,535 bytes",
+        /// `postcard` cannot serialize the value's type.
+        Encoding => "postcard cannot encode metadata of this type",
+        /// The node uses `Wire::Foca2`, which cannot carry metadata.
+        NeedsNative => "metadata requires Wire::Native",
+        /// The node has stopped.
+        Stopped => "node has stopped",
+    }
+    /// An error from sending a user event.
+    EventError {
+        /// The event exceeds [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX) or does not fit into a
+        /// datagram.
+        TooLong => "an event is limited to 1,024 bytes and must fit into one datagram",
+        /// The node is still gossiping [`EVENTS_PENDING_MAX`](crate::EVENTS_PENDING_MAX) of its
+        /// earlier events.
+        TooMany => "too many pending events (limit 64); retry later",
+        /// The node is leaving, has left, or was permanently declared down.
+        Stopped => "node has left the cluster or stopped",
+        /// `postcard` cannot serialize the event's type.
+        Encoding => "postcard cannot encode events of this type",
+        /// The node uses `Wire::Foca2`, which cannot carry events.
+        NeedsNative => "events require Wire::Native",
+    }
 }
 
 /// An error from sending a query or responding to one.
@@ -72,29 +69,6 @@ pub enum QueryError {
     NeedsNative,
 }
 
-impl fmt::Display for MetaError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::TooLong => "metadata is limited to 65,535 bytes",
-            Self::Encoding => "postcard cannot encode metadata of this type",
-            Self::NeedsNative => "metadata requires Wire::Native",
-            Self::Stopped => "node has stopped",
-        })
-    }
-}
-
-impl fmt::Display for EventError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::TooLong => "an event is limited to 1,024 bytes and must fit into one datagram",
-            Self::TooMany => "too many pending events (limit 64); retry later",
-            Self::Stopped => "node has left the cluster or stopped",
-            Self::Encoding => "postcard cannot encode events of this type",
-            Self::NeedsNative => "events require Wire::Native",
-        })
-    }
-}
-
 impl fmt::Display for QueryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -114,20 +88,6 @@ impl fmt::Display for QueryError {
             Self::Stopped => "node has left the cluster or stopped",
             Self::NeedsNative => "queries require Wire::Native",
         })
-    }
-}
-
-/// Matches `Display`, so that the error is readable when `main` returns it.
-impl fmt::Debug for MetaError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-/// Matches `Display`, so that the error is readable when `main` returns it.
-impl fmt::Debug for EventError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }
 
@@ -167,6 +127,4 @@ impl fmt::Display for FlushError {
 }
 
 impl core::error::Error for FlushError {}
-impl core::error::Error for MetaError {}
 impl core::error::Error for QueryError {}
-impl core::error::Error for EventError {}

@@ -1,6 +1,6 @@
 //! Configuration errors.
 
-crate::error::errors! {
+crate::errors! {
     /// Error returned for invalid [`Settings`](crate::Settings).
     ConfigError {
         /// `checks_max`, `members_max`, `outbox_max`, `events_max`, `broadcasts_max` or
