@@ -8,7 +8,7 @@ use tracing::{Level, Metadata, warn};
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::time::{self, FormatTime};
+use tracing_subscriber::fmt::time::{self, FormatTime as _};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, fmt};
@@ -53,7 +53,11 @@ fn install(format: LogFormat, default: &str) {
         // The journal has its own timestamps.
         LogFormat::Text if is_journal() => lines.without_time().with_ansi(false).boxed(),
         LogFormat::Text => {
-            let time = if is_terminal { Time::OfDay } else { Time::Full };
+            // Terminals are too narrow for the date. Both formats are in UTC.
+            let time: fn(&mut Writer<'_>) -> FmtResult = match is_terminal {
+                true => |line| line.write_str(&time_of_day(now() as u64)),
+                false => |line| time::SystemTime.format_time(line),
+            };
             let colour = is_terminal && wants_colour() && enable_escape_codes();
             lines.with_timer(time).with_ansi(colour).boxed()
         }
@@ -119,23 +123,6 @@ impl MakeWriter<'_> for Output {
 
     fn make_writer_for(&self, metadata: &Metadata<'_>) -> Self::Writer {
         start_line(*metadata.level())
-    }
-}
-
-/// Timestamp format of text logs, always in UTC.
-#[derive(Clone, Copy)]
-enum Time {
-    Full,
-    /// The time of day only, because terminals are too narrow for the date.
-    OfDay,
-}
-
-impl FormatTime for Time {
-    fn format_time(&self, line: &mut Writer<'_>) -> FmtResult {
-        match self {
-            Self::Full => time::SystemTime.format_time(line),
-            Self::OfDay => line.write_str(&time_of_day(now() as u64)),
-        }
     }
 }
 

@@ -31,7 +31,7 @@ use crate::{DemoOptions, Failure, RunOptions};
 
 const RUN: &str = "run";
 
-/// Command-line arguments. The structs that are public API, and so must not grow, are in `compat`.
+/// How long departed members stay in the roster by default.
 pub(crate) const RETENTION_DEFAULT: Duration = Duration::from_secs(24 * 3_600);
 
 const EXAMPLES: &str = "\

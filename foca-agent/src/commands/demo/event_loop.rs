@@ -10,9 +10,10 @@ use crate::commands::demo::cluster::{Cluster, Observation, Traffic};
 use crate::commands::demo::layout::{heading, render, table};
 use crate::commands::demo::row::Row;
 use crate::commands::demo::style::Colours;
-use crate::commands::demo::terminal::{Frame, Terminal};
+use crate::commands::demo::terminal::Frame;
 use crate::commands::demo::timeline::Timeline;
 use crate::daemon::signals::Signals;
+use crate::util::stdout::put;
 
 /// Time between two frames.
 const FRAME_INTERVAL: Duration = Duration::from_millis(100);
@@ -27,7 +28,8 @@ pub(crate) struct EventLoop {
     pub(crate) cluster: Cluster,
     pub(crate) timeline: Timeline,
     observations: mpsc::Receiver<Observation>,
-    terminal: Terminal,
+    /// `None` if output is line by line.
+    frame: Option<Frame>,
     signals: Signals,
     meter: Meter,
 }
@@ -41,13 +43,13 @@ struct Meter {
 }
 
 impl EventLoop {
-    pub(crate) fn new(members: usize, terminal: Terminal, signals: Signals) -> Self {
+    pub(crate) fn new(members: usize, frame: Option<Frame>, signals: Signals) -> Self {
         let (cluster, observations) = Cluster::new();
         Self {
             cluster,
             timeline: Timeline::new(members),
             observations,
-            terminal,
+            frame,
             signals,
             meter: Meter::new(),
         }
@@ -66,18 +68,14 @@ impl EventLoop {
 
     /// Prints lines below the demo's other output.
     pub(crate) fn print(&self, lines: &[String]) -> Result<(), Failure> {
-        lines.iter().try_for_each(|line| self.terminal.print(line))
+        lines.iter().try_for_each(|line| put(&format!("{line}\n")))
     }
 
     /// Prints the member table if output is line by line. The redrawn display already includes it.
     pub(crate) fn print_table(&mut self) -> Result<(), Failure> {
-        if !matches!(self.terminal, Terminal::Plain) {
-            return Ok(());
-        }
         let rows = self.rows();
         for line in table(&self.timeline, &rows, PRINTED_ROWS_MAX) {
-            let line = line.render(usize::MAX, Colours::Hidden);
-            self.terminal.print(&line)?;
+            self.show(&line.render(usize::MAX, Colours::Hidden))?;
         }
         Ok(())
     }
@@ -158,20 +156,18 @@ impl EventLoop {
     }
 
     fn show(&self, line: &str) -> Result<(), Failure> {
-        match &self.terminal {
-            Terminal::Plain => self.terminal.print(line),
+        match self.frame {
+            None => put(&format!("{line}\n")),
             // The next frame includes the line.
-            Terminal::Frame(_) => Ok(()),
+            Some(_) => Ok(()),
         }
     }
 
     fn draw(&mut self) -> Result<(), Failure> {
         let rows = self.rows();
-        match &mut self.terminal {
-            Terminal::Plain => Ok(()),
-            Terminal::Frame(terminal) => {
-                terminal.draw(&render(&self.timeline, &rows, Frame::height()))
-            }
+        match &mut self.frame {
+            None => Ok(()),
+            Some(frame) => frame.draw(&render(&self.timeline, &rows, Frame::height())),
         }
     }
 

@@ -8,7 +8,7 @@ use crate::commands::demo::event_loop::EventLoop;
 use crate::commands::demo::layout::{action, outcome};
 use crate::commands::demo::row::PeerState;
 use crate::commands::demo::summary::summary;
-use crate::commands::demo::terminal::Terminal;
+use crate::commands::demo::terminal::Frame;
 use crate::commands::demo::timeline::{LINES_PER_KIND_MAX, Step};
 use crate::daemon::signals::Signals;
 use crate::{DemoOptions, Failure};
@@ -38,7 +38,7 @@ pub async fn demo(options: &DemoOptions) -> Result<(), Failure> {
     let signals = Signals::catch()
         .map_err(|error| Failure::Running(format!("cannot catch signals: {error}")))?;
     let members = usize::from(options.members);
-    let mut demo = EventLoop::new(members, Terminal::new(options), signals);
+    let mut demo = EventLoop::new(members, Frame::new(options), signals);
     demo.print_title()?;
     join(&mut demo).await?;
     let sent_per_s = measure_idle_traffic(&mut demo).await?;

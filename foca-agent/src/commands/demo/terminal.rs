@@ -20,44 +20,30 @@ const SHOW_CURSOR: &str = "\x1b[?25h";
 const ERASE_LINE: &str = "\x1b[2K";
 const ERASE_BELOW: &str = "\x1b[J";
 
-/// The output mode of the demo.
-pub(crate) enum Terminal {
-    /// Line-by-line output.
-    Plain,
-    /// A frame, redrawn in place.
-    Frame(Frame),
-}
-
 /// The terminal area that the demo redraws in place. Dropping it shows the cursor again.
 pub(crate) struct Frame {
     lines_drawn: usize,
     colours: Colours,
 }
 
-impl Terminal {
-    pub(crate) fn new(options: &DemoOptions) -> Self {
+impl Frame {
+    /// Returns `None` if output has to be line by line.
+    pub(crate) fn new(options: &DemoOptions) -> Option<Self> {
         let is_dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
         if options.plain || is_dumb || !io::stdout().is_terminal() || !enable_escape_codes() {
-            return Self::Plain;
+            return None;
         }
         let colours = if wants_colour() {
             Colours::Shown
         } else {
             Colours::Hidden
         };
-        Self::Frame(Frame {
+        Some(Self {
             lines_drawn: 0,
             colours,
         })
     }
 
-    /// Prints a line that is never redrawn.
-    pub(crate) fn print(&self, line: &str) -> Result<(), Failure> {
-        put(&format!("{line}\n"))
-    }
-}
-
-impl Frame {
     /// Returns the number of lines available to a frame: all but the cursor's line.
     pub(crate) fn height() -> usize {
         usize::from(size().1).saturating_sub(1)
