@@ -57,7 +57,9 @@ fn raw_changes(change: &Change<NodeId>) -> impl Iterator<Item = RawChange> {
         Change::Gone(member, _) => ([Some("down"), None], member),
         Change::Changed { from, to } => {
             let state = (from.state != to.state).then(|| state(to));
-            let is_other = from.meta_bytes() != to.meta_bytes();
+            // An empty value reads the same as none.
+            let [before, after] = [from, to].map(|member| member.meta_bytes().unwrap_or_default());
+            let is_other = before != after;
             ([state, is_other.then_some("changed")], to)
         }
         Change::Forgotten(member) => ([Some("forgotten"), None], member),

@@ -40,6 +40,13 @@ use crate::ring::Ring;
 
 const DEFUNCT: &str = "this node is defunct: another process uses or spoofs its address";
 
+fn meta_error(error: MetaError) -> PyErr {
+    match error == MetaError::Stopped {
+        true => EndedError::new_err(error.to_string()),
+        false => PyValueError::new_err(format!("meta: {error}")),
+    }
+}
+
 /// A running node. Dropping this object does not stop it; call `begin_leave`.
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Node {
@@ -88,6 +95,7 @@ impl Node {
         let mut node = addresses
             .node_config(addr)
             .config(config)
+            .receive_meta(options.receive_meta)
             .join_timeout(join_timeout)
             .retain_departed(retain_departed)
             .random_seed(options.random_seed)
@@ -216,11 +224,17 @@ impl Node {
 
     fn set_meta(&self, meta: Meta) -> PyResult<()> {
         self.lifecycle.check_process()?;
-        let set = self.handle.set_tags(meta);
-        set.map_err(|problem| match problem == MetaError::Stopped {
-            true => EndedError::new_err(problem.to_string()),
-            false => PyValueError::new_err(format!("meta: {problem}")),
-        })
+        self.handle.set_tags(meta).map_err(meta_error)
+    }
+
+    fn set_tag(&self, key: String, value: String) -> PyResult<()> {
+        self.lifecycle.check_process()?;
+        self.handle.set_tag(key, value).map_err(meta_error)
+    }
+
+    fn remove_tag(&self, key: &str) -> PyResult<()> {
+        self.lifecycle.check_process()?;
+        self.handle.remove_tag(key).map_err(meta_error)
     }
 
     fn listen(&self) -> PyResult<Listener> {

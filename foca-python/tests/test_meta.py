@@ -69,8 +69,33 @@ def test_invalid_metadata_is_rejected() -> None:
         node.set_meta({"x": "x" * 70_000})
 
 
+def test_single_tags_change_without_the_others() -> None:
+    with blocking.join("127.0.0.1:0", meta={"zone": "a", "role": "web"}) as node:
+        node.set_tag("load", "7")
+        node.remove_tag("zone")
+        node.remove_tag("unset")
+        with pytest.raises(TypeError, match="text to text"):
+            node.set_tag("load", 8)  # type: ignore[arg-type]
+        with pytest.raises(ValueError, match="65,535 bytes"):
+            node.set_tag("load", "x" * 70_000)
+        assert node.members[0].meta == {"load": "7", "role": "web"}
+
+
+def test_reader_has_the_tags_when_it_is_ready() -> None:
+    with (
+        blocking.join("127.0.0.1:0", profile="local", meta={"zone": "a"}) as one,
+        blocking.join("127.0.0.1:0", seeds=[one.addr], profile="local") as reader,
+    ):
+        reader.ready(timeout=20)
+        assert [peer.meta for peer in reader.members if not peer.is_me] == [{"zone": "a"}]
+
+
 def test_node_without_metadata_sends_none() -> None:
     assert Member("a:1") == Member("a:1", 0, "alive", False, {})
-    with blocking.join("127.0.0.1:0", profile="local") as node:
+    with (
+        blocking.join("127.0.0.1:0", profile="local", meta={"zone": "a"}) as one,
+        blocking.join("127.0.0.1:0", seeds=[one.addr], profile="local", receive_meta=False) as node,
+    ):
+        node.wait_for_members(2, timeout=10)
         time.sleep(0.5)
         assert node.stats()["meta_datagrams_sent"] == 0

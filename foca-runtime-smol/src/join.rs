@@ -14,6 +14,8 @@ use crate::{register, spawn};
 /// waits only if the advertised address depends on a seed that does not resolve or has no route
 /// yet; see [`Addresses::advertised`]. Dropping the future stops waiting and releases the port.
 ///
+/// Unlike one from [`spawn`], the node [receives metadata](NodeConfig::receive_meta) by default.
+///
 /// [`spawn`] describes the result. Use it with [`bind`](crate::bind) for a custom identity or codec.
 ///
 /// # Errors
@@ -28,5 +30,6 @@ where
 {
     let io = register(addresses.bind_sockets()?)?;
     let addr = addresses.advertised(io.local_addr()).await?;
-    spawn(io, configure(addresses.node_config(addr)))
+    let config = addresses.node_config(addr).receive_meta(true);
+    spawn(io, configure(config))
 }

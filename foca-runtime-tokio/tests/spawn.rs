@@ -144,6 +144,31 @@ async fn custom_socket_works_without_icmp_errors() {
 }
 
 #[tokio::test]
+async fn member_from_join_has_the_tags_when_it_is_ready() {
+    type Builder = NodeConfig<NodeId, PostcardCodec>;
+    let member = async |seeds: &[String], configure: fn(Builder) -> Builder| {
+        let addrs = Addresses::new().bind("127.0.0.1:0")?.seeds(seeds)?;
+        join(addrs, configure).await.map(|(handle, _)| handle)
+    };
+    let named = member(&[], |config| config.name("a"))
+        .await
+        .expect("a free port");
+    let addr = named.identity().socket_addr();
+    let opt_out: fn(Builder) -> Builder = |config| config.receive_meta(false);
+    let by_default: fn(Builder) -> Builder = |config| config;
+    for (configure, expected) in [(by_default, "a"), (opt_out, "")] {
+        let reader = member(&[addr.to_string()], configure)
+            .await
+            .expect("a free port");
+        let view = timeout(TIMEOUT, reader.ready()).await.expect("in time");
+        let view = view.expect("a running node");
+        assert_eq!(view.get(&addr).expect("listed").name(), expected);
+    }
+    let old_wire = member(&[], |config| config.config(Config::lan().foca2())).await;
+    assert!(!old_wire.expect("it needs no metadata").config().extensions);
+}
+
+#[tokio::test]
 async fn join_starts_a_member_in_one_call() {
     let member = async |seeds: &[String]| {
         let addrs = Addresses::new().bind("127.0.0.1:0")?.seeds(seeds)?;

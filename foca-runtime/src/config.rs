@@ -214,6 +214,15 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
+    /// Sets whether this node receives the names, tags and metadata of its peers even if it has none
+    /// of its own. It is on for a node from `join`, off otherwise, and ignored on `Wire::Foca2`.
+    ///
+    /// The node publishes an empty value, so that its peers do not wait for one.
+    pub fn receive_meta(mut self, receives: bool) -> Self {
+        self.common.meta.receives = receives;
+        self
+    }
+
     /// Enables metadata and user events, with the given limits.
     pub fn meta_settings(mut self, settings: MetaSettings) -> Self {
         self.common.meta.settings = Some(settings);

@@ -52,6 +52,7 @@ def join(
     datagram_size: int | None = None,
     name: str | None = None,
     meta: Mapping[str, str] | None = None,
+    receive_meta: bool = True,
     join_timeout: float | None = None,
     retain_departed: float = 0,
     # Deprecated aliases of the two arguments above.
@@ -97,7 +98,8 @@ def join(
             Defaults to 1232.
         name: a unique name that is stable across restarts, such as the pod's host name.
         meta: metadata to replicate to all current and future members, such as ``{"zone": "a"}``.
-            Pass ``{}`` to read the metadata of peers without publishing any.
+        receive_meta: whether to receive the metadata of peers even without ``name`` and ``meta``.
+            Pass ``False`` to save that traffic and memory.
         join_timeout: seconds to wait for a seed before the node logs a warning and becomes
             ready on its own; see ``ready``. Defaults to 10, or to 1 with ``folder``.
         retain_departed: seconds for which a departed member stays in ``gone``, so that the
@@ -129,6 +131,7 @@ def join(
         datagram_size=datagram_size,
         name=name,
         meta=meta,
+        receive_meta=receive_meta,
         join_timeout=join_timeout,
         retain_departed=retain_departed,
     )

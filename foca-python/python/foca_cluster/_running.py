@@ -55,6 +55,7 @@ def start(
     datagram_size: int | None,
     name: str | None,
     meta: Mapping[str, str] | None,
+    receive_meta: bool,
     join_timeout: float | None,
     retain_departed: float,
 ) -> _native.Node:
@@ -86,6 +87,7 @@ def start(
             "datagram_size": datagram_size,
             "name": name,
             "meta": None if meta is None else checked_meta(meta),
+            "receive_meta": receive_meta,
             "join_timeout": join_timeout,
             "retain_departed": retain_departed,
             # From the OS, because a forked child would inherit the state of the Rust generator.
@@ -216,6 +218,15 @@ class RunningNode:
 
         """
         self._native.set_meta(checked_meta(meta))
+
+    def set_tag(self, key: str, value: str) -> None:
+        """Set one key of this node's metadata, keeping the others. Raises like ``set_meta``."""
+        checked_meta({key: value})
+        self._native.set_tag(key, value)
+
+    def remove_tag(self, key: str) -> None:
+        """Remove one key of this node's metadata, if it is set. Raises like ``set_meta``."""
+        self._native.remove_tag(key)
 
     def send_event(self, name: str, payload: bytes | str = b"") -> None:
         """Broadcast a user event to all current members, including this node.

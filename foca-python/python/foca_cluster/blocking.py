@@ -57,6 +57,7 @@ def join(
     datagram_size: int | None = None,
     name: str | None = None,
     meta: Mapping[str, str] | None = None,
+    receive_meta: bool = True,
     join_timeout: float | None = None,
     retain_departed: float = 0,
     # Deprecated aliases of the two arguments above.
@@ -85,6 +86,7 @@ def join(
         datagram_size=datagram_size,
         name=name,
         meta=meta,
+        receive_meta=receive_meta,
         join_timeout=join_timeout,
         retain_departed=retain_departed,
     )

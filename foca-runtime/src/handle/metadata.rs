@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::metadata::codec::Encoded;
+use crate::metadata::tags::Tags;
 use crate::metadata::user_events::UserEvents;
 use crate::{Addressable, Handle};
 
@@ -40,9 +41,36 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ) -> Result<(), MetaError> {
         // The iterator is application code, so run it outside the node lock.
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
-        let tags = tags.collect();
+        let next = tags.collect();
+        self.update_tags(|tags| *tags = next)
+    }
+
+    /// Sets one tag of this node and keeps the others, even if another thread changes them.
+    ///
+    /// # Errors
+    ///
+    /// See [`MetaError`]. On error the tags are unchanged.
+    pub fn set_tag(
+        &self,
+        key: impl Into<String>,
+        value: impl Into<String>,
+    ) -> Result<(), MetaError> {
+        let (key, value) = (key.into(), value.into());
+        self.update_tags(|tags| drop(tags.insert(key, value)))
+    }
+
+    /// Removes one tag of this node, if it is set, and keeps the others.
+    ///
+    /// # Errors
+    ///
+    /// See [`MetaError`]. On error the tags are unchanged.
+    pub fn remove_tag(&self, key: &str) -> Result<(), MetaError> {
+        self.update_tags(|tags| drop(tags.remove(key)))
+    }
+
+    fn update_tags(&self, change: impl FnOnce(&mut Tags)) -> Result<(), MetaError> {
         self.shared().if_running(MetaError::Stopped, |node, now| {
-            node.update_local_meta(now, |own| own.tags = tags)
+            node.update_local_meta(now, |own| change(&mut own.tags))
         })
     }
 

@@ -18,6 +18,8 @@ pub(crate) struct MetaConfig {
     /// Name and tags.
     pub(crate) own: LocalMetadata,
     pub(crate) settings: Option<MetaSettings>,
+    /// Whether to receive metadata even if nothing else enables it.
+    pub(crate) receives: bool,
 }
 
 impl MetaConfig {

@@ -16,6 +16,7 @@ use foca_codec::{KeyUse, SealingKey};
 use foca_core::{
     Accepted, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Evidence, Foca,
     IdentityError, Instant, Member, NoBroadcasts, Reject, RoundTrip, Setup, Stats, Status, Unsent,
+    Wire,
 };
 
 use crate::crypto::envelope::{Encryption, SharedEnvelope};
@@ -59,7 +60,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         } = config;
         config.check()?;
         config.config = config.protocol()?;
-        if config.meta.is_used() {
+        let receives = config.meta.receives && config.config.wire == Wire::Native;
+        if config.meta.is_used() || receives {
             config.config = with_extensions(&config.config)?;
         }
         let value = config.meta.value.take().transpose()?;
@@ -98,7 +100,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
         match value {
             Some(value) => node.set_encoded_meta(now, value)?,
-            None if has_tags => node.update_local_meta(now, |_| ())?,
+            None if has_tags || receives => node.update_local_meta(now, |_| ())?,
             None => {}
         }
         Ok(node)

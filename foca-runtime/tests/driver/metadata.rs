@@ -267,3 +267,22 @@ fn long_delay_by_the_rate_limit_is_logged_once() {
     // Each change costs 21 s, so all but the first wait: for 6, 12 and 18 s.
     assert_eq!(member.handle.meta_stats().changes_delayed, 3);
 }
+
+#[test]
+fn single_tags_change_without_the_others() {
+    let net = Net::new();
+    let member = net.member_with(0, |config| config.name("a").tags([("zone", "b")]));
+    let handle = &member.handle;
+    handle.set_tag("load", "1").expect("short");
+    handle.set_tag("role", "web").expect("short");
+    handle.set_tag("load", "2").expect("short");
+    handle.remove_tag("zone").expect("running");
+    handle.remove_tag("unset").expect("running");
+    assert_eq!(
+        handle.set_tag("load", "x".repeat(70_000)),
+        Err(MetaError::TooLong)
+    );
+    let view = handle.view();
+    let tags: Vec<_> = view.me().expect("listed").iter_tags().collect();
+    assert_eq!(tags, [("load", "2"), ("name", "a"), ("role", "web")]);
+}
