@@ -188,7 +188,10 @@ impl<I: Identity> Replica<I> {
         if self.gossip.due <= now {
             let targets = self.gossip.draw_targets(self.local_key, store, foca);
             if !targets.is_empty() {
-                self.gossip.run_round(now, targets, store, random, outbox);
+                if self.gossip.run_round(now, targets, store, random, outbox) {
+                    // No later change is about to repair what gossip has missed.
+                    self.anti_entropy.expedite(now);
+                }
             } else if self.anti_entropy.is_alone(foca.status()) {
                 self.gossip.drop_events(store);
             }

@@ -23,6 +23,9 @@ const FANOUT: usize = 3;
 /// Maximum number of metadata values and events announced per gossip round.
 const ITEMS_PER_ROUND: usize = 100;
 
+/// After a round with this many items, gossip has probably missed some member with one of them.
+const BURST_ITEMS_MIN: usize = 16;
+
 /// Interval between gossip rounds for metadata and events if membership gossip is disabled.
 const INTERVAL_DEFAULT: Duration = Duration::from_millis(200);
 
@@ -36,6 +39,8 @@ pub(crate) struct Gossip {
     busy_until: Instant,
     /// Whether the next round forwards a new item without delay.
     is_immediate: bool,
+    /// Whether a round had many items since the queue was last empty.
+    is_burst: bool,
 }
 
 impl Gossip {
@@ -46,6 +51,7 @@ impl Gossip {
             interval: INTERVAL_DEFAULT,
             busy_until: Instant::ZERO,
             is_immediate: false,
+            is_burst: false,
         }
     }
 
@@ -117,7 +123,8 @@ impl Gossip {
         targets
     }
 
-    /// Announces the queued items to `targets`, and schedules the next round.
+    /// Announces the queued items to `targets`, and schedules the next round. Returns whether this
+    /// round ends a burst of items.
     pub(super) fn run_round<I: Identity>(
         &mut self,
         now: Instant,
@@ -125,7 +132,7 @@ impl Gossip {
         store: &mut Store<I>,
         random: &mut Random,
         outbox: &mut Outbox<I>,
-    ) {
+    ) -> bool {
         let mut keys: Vec<Key> = Vec::new();
         keys.extend(self.queue.drain(..self.len().min(ITEMS_PER_ROUND)));
         keys.retain(|key| {
@@ -147,6 +154,8 @@ impl Gossip {
         if !self.queue.is_empty() {
             self.due = now + self.interval + random.within(self.interval / 2);
         }
+        self.is_burst |= keys.len() >= BURST_ITEMS_MIN;
+        self.queue.is_empty() && take(&mut self.is_burst)
     }
 }
 

@@ -107,3 +107,20 @@ fn delay_is_bounded_by_the_share_and_counted() {
         assert!(meta.poll_long_delay() > Some(seconds(5)));
     });
 }
+
+/// Gossip misses a few of ten thousand deliveries, and no later change repairs the last ones.
+/// Rule: META-4
+#[test]
+fn last_changes_of_a_busy_cluster_are_repaired_soon() {
+    const MEMBERS: u16 = 100;
+    let mut network = converged(MEMBERS);
+    for tick in 1..=3 {
+        for n in 0..MEMBERS {
+            set(&mut network, n, &[tick]);
+            network.run_for(millis(10));
+        }
+        network.run_for(seconds(2));
+        let unseen = (0..MEMBERS).filter(|n| !all_see(&network, *n, Some(&[tick])));
+        assert_eq!(unseen.count(), 0, "{tick}");
+    }
+}
