@@ -13,7 +13,47 @@ use crate::start_error::StartError;
 use crate::{Address as _, Addressable, Driver, Endpoint, Handle, NodeConfig};
 
 /// Creates a node on `io`, and returns its handle and driver. The node runs while the driver is
-/// polled, so spawn the driver on your executor.
+/// polled, so spawn the driver on your executor. This example polls it by hand:
+///
+/// ```
+/// use std::io;
+/// use std::net::SocketAddr;
+/// use std::task::{Context, Poll, Waker};
+///
+/// use foca_runtime::io::{Instant, Io};
+/// use foca_runtime::{NodeConfig, NodeId, PostcardCodec, start};
+///
+/// /// A network on which nothing ever arrives.
+/// struct Void;
+///
+/// impl Io for Void {
+///     fn now(&self) -> Instant {
+///         Instant::ZERO
+///     }
+///     fn poll_recv(&mut self, _: &mut Context<'_>, _: &mut [u8]) -> Poll<io::Result<(usize, SocketAddr)>> {
+///         Poll::Pending
+///     }
+///     fn poll_send(&mut self, _: &mut Context<'_>, _: &[u8], _: SocketAddr) -> Poll<io::Result<()>> {
+///         Poll::Ready(Ok(()))
+///     }
+///     fn poll_sleep(&mut self, _: &mut Context<'_>, _: Instant) -> Poll<()> {
+///         Poll::Pending
+///     }
+/// }
+///
+/// let me = NodeId::starting_now("127.0.0.1:7000".parse()?);
+/// let seeds: [SocketAddr; 1] = ["127.0.0.1:7001".parse()?];
+/// let config = NodeConfig::new(me, PostcardCodec).cluster("demo").seeds(seeds);
+/// let (node, mut driver) = start(config, Void)?;
+///
+/// // An executor does this part.
+/// let polled = std::pin::Pin::new(&mut driver).poll(&mut Context::from_waker(Waker::noop()));
+/// assert!(polled.is_pending());
+/// assert_eq!(node.driver_stats().datagrams_sent, 1);
+///
+/// node.stop();
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 ///
 /// # Errors
 ///

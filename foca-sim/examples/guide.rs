@@ -58,7 +58,7 @@ async fn log_changes(node: &Handle) -> Result<()> {
 }
 
 fn publish_load(node: &Handle, words: usize) -> Result<()> {
-    Ok(node.set_tags([("role", "counter"), ("words", &words.to_string())])?)
+    Ok(node.set_tag("words", words.to_string())?)
 }
 
 fn owner(view: &View, word: &str) -> Option<NodeId> {

@@ -37,7 +37,51 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 ///
 /// Each connection serves one request. The service receives it with its complete body, which is
 /// empty unless the [`Limits`] allow one. Any service that responds with a [`Body`] works, such as
-/// a [`StatusService`](crate::StatusService) or a wrapper that adds routes to it.
+/// a [`StatusService`](crate::StatusService) or a wrapper that adds routes to it:
+///
+/// ```no_run
+/// use std::convert::Infallible;
+/// use std::future::{Ready, ready};
+/// use std::task::{Context, Poll};
+///
+/// use bytes::Bytes;
+/// use foca_http::{Body, Limits, StatusService, json, serve};
+/// use http::{Method, Request, Response};
+/// #[cfg(unix)]
+/// use tokio::net::UnixListener;
+/// use tower_service::Service;
+///
+/// #[derive(Clone)]
+/// struct Control(StatusService);
+///
+/// impl Service<Request<Bytes>> for Control {
+///     type Response = Response<Body>;
+///     type Error = Infallible;
+///     type Future = Ready<Result<Response<Body>, Infallible>>;
+///
+///     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+///         Poll::Ready(Ok(()))
+///     }
+///
+///     fn call(&mut self, request: Request<Bytes>) -> Self::Future {
+///         match (request.method(), request.uri().path()) {
+///             (&Method::POST, "/v1/echo") => ready(Ok(json(&request.body()[..]))),
+///             _ => self.0.call(request),
+///         }
+///     }
+/// }
+///
+/// #[cfg(unix)]
+/// async fn run(status: StatusService) -> std::io::Result<()> {
+///     let mut limits = Limits::default();
+///     limits.connections_max = 32;
+///     limits.body_bytes_max = 65_536;
+///     let rejections = status.rejections();
+///     let _ = std::fs::remove_file("control.sock"); // Left over from the previous run.
+///     serve(UnixListener::bind("control.sock")?, Control(status), limits, rejections).await;
+///     Ok(())
+/// }
+/// ```
 pub async fn serve<L, S>(listener: L, service: S, limits: Limits, rejections: Rejections)
 where
     L: Listener,
