@@ -51,6 +51,7 @@ fn run(features: Features, seed: u64) -> Result<(), String> {
     cluster.network.run_for(Duration::from_secs(10));
     cluster.check_metadata(&last)?;
     cluster.check_events()?;
+    cluster.check_large_values()?;
     cluster.check_no_errors()?;
     cluster.check_queries()
 }
@@ -127,6 +128,51 @@ impl Cluster {
                 if known.as_ref() != Some(&bytes) {
                     return Err(format!(
                         "{observer} knows {known:?} of {addr}, not {bytes:?}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that members of both versions get their turn, and end with the same bytes, while the
+    /// current ones keep making small changes to large values.
+    fn check_large_values(&mut self) -> Result<(), String> {
+        let constant: String = (0..150_u32).map(|n| format!("{:x}", n.pow(4))).collect();
+        let value = |tick: u32| format!("{tick:04}{constant}");
+        let mut ticks = [0; MEMBERS + NEWCOMERS];
+        for tick in 1..=120 {
+            self.for_each(|member, n, now| {
+                // The released members change theirs twice, the second time under this load.
+                if matches!(member, Mixed::Current(_)) || tick == 1 || tick == 40 {
+                    either!(member, host => host.tag(now, "time", &value(tick)));
+                    ticks[n] = tick;
+                }
+            });
+            self.network.run_for(Duration::from_millis(250));
+        }
+        let released = |member: &Mixed| matches!(member, Mixed::Released(_));
+        self.check_values(released, |n| value(ticks[n]))?;
+        self.network.run_for(Duration::from_secs(15));
+        self.check_values(|_| true, |n| value(ticks[n]))
+    }
+
+    /// Checks that every member with metadata support has the `expected` tag of these `owners`.
+    fn check_values(
+        &self,
+        owners: impl Fn(&Mixed) -> bool,
+        expected: impl Fn(usize) -> String,
+    ) -> Result<(), String> {
+        let member = |n| self.network.machine(&address(n)).expect("a member");
+        let supporting = || (0..MEMBERS + NEWCOMERS).filter(|n| member(*n).has_metadata());
+        for owner in supporting().filter(|n| owners(member(*n))) {
+            let own = either!(member(owner), host => host.metadata_of(&address(owner)));
+            let is_expected = |bytes: &Vec<u8>| bytes.ends_with(expected(owner).as_bytes());
+            for observer in supporting() {
+                let known = either!(member(observer), host => host.metadata_of(&address(owner)));
+                if known != own || !known.as_ref().is_some_and(is_expected) {
+                    return Err(format!(
+                        "member {observer} lacks the large value of {owner}"
                     ));
                 }
             }

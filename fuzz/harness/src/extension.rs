@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use foca_codec::{CheckedEnvelope, PostcardCodec};
-use foca_core::{Config, Foca, Instant, Member, NoBroadcasts, Setup};
+use foca_core::{Codec as _, Config, Foca, Instant, Member, NoBroadcasts, Setup};
 use foca_meta::{Meta, MetaSettings, VALUE_BYTES_MAX};
 use foca_runtime::NodeId;
 
@@ -13,6 +13,9 @@ type Node = Foca<NodeId, PostcardCodec>;
 
 /// Upper bound on the datagrams sent in response to one payload, including the node's own requests.
 const RESPONSES_MAX: usize = 2_000;
+
+/// The longest patch for which all lengths in its entry take one byte.
+const PATCH_BYTES_MAX: usize = 100;
 
 fn id(n: u8) -> NodeId {
     NodeId::new(SocketAddr::from(([127, 0, 0, 1], 7_000 + u16::from(n))), 1)
@@ -69,5 +72,49 @@ pub(crate) fn extension(bytes: &[u8]) {
     for n in 1..4 {
         let last_seen = meta.get(&id(n).socket_addr(), &foca);
         assert!(last_seen.is_none_or(|bytes| bytes.len() <= VALUE_BYTES_MAX));
+    }
+}
+
+/// Delivers length-prefixed patches of a stored value, and checks that they change it only to the
+/// version whose digest they state.
+pub(crate) fn patch(bytes: &[u8]) {
+    let mut input = Input::new(bytes);
+    let now = Instant::ZERO;
+    let (mut owner, mut foca) = (node(1), node(0));
+    let mut meta = Meta::new(MetaSettings::default(), 1, now, &foca);
+    let mut deliver = |base: u8, version: u8, content: &[u8]| {
+        let mut identity = [0; 32];
+        let len = PostcardCodec.encode_identity(&id(1), &mut identity)?;
+        let total = content.len() as u8;
+        let entry = [
+            &[base, 5],
+            &identity[..len],
+            &[version, total, 0, total],
+            content,
+        ]
+        .concat();
+        let payload = [&[0, 0, 130, entry.len() as u8][..], &entry].concat();
+        let mut out = [0; 400];
+        let sent = owner.send_extension(now, &id(0), 0, &mut out, |_, out| {
+            out[..payload.len()].copy_from_slice(&payload);
+            payload.len()
+        });
+        let len = sent?.len;
+        foca.handle_datagram(now, &out[..len]).ok()?;
+        meta.handle_extension(now, &mut foca);
+        let value = meta.get(&id(1).socket_addr(), &foca)?;
+        Some((value.clone(), meta.stats().patches_applied))
+    };
+    let first: Vec<u8> = (0..PATCH_BYTES_MAX as u8).collect();
+    let (mut value, mut applied) = deliver(0, 3, &first).expect("the first value is stored");
+    while !input.is_empty() {
+        let [base, version, content @ ..] = input.length_prefixed() else {
+            continue;
+        };
+        let content = &content[..content.len().min(PATCH_BYTES_MAX)];
+        let (next, count) = deliver(1 + base % 8, version % 128, content).expect("the value stays");
+        assert!(next.len() <= VALUE_BYTES_MAX);
+        assert!(next == value || count == applied + 1);
+        (value, applied) = (next, count);
     }
 }

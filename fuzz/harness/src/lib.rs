@@ -26,6 +26,7 @@ pub const TARGETS: &[Target] = &[
     ("envelope", decoders::envelope),
     ("sealed", decoders::sealed),
     ("extension", extension::extension),
+    ("patch", extension::patch),
     ("native_datagram", subject::native_datagram),
     ("foca2_datagram", subject::foca2_datagram),
     ("schedule", schedule::schedule),
