@@ -278,8 +278,8 @@ impl Node {
         let within = seconds("timeout", timeout)?;
         if self.lifecycle.is_here() {
             // One poll starts the shutdown, which continues after the future is dropped.
-            let _ =
-                pin!(self.handle.leave_gracefully(within)).poll(&mut Context::from_waker(Waker::noop()));
+            let _ = pin!(self.handle.leave_gracefully(within))
+                .poll(&mut Context::from_waker(Waker::noop()));
         }
         Ok(())
     }

@@ -16,7 +16,9 @@ use crate::arguments::{self, Options};
 pub(crate) fn config(options: &Options) -> PyResult<Config> {
     let profile = arguments::profile(&options.profile)?;
     let tolerance = match options.pause_tolerance {
-        Some(time) => Duration::from_secs_f64(within("pause_tolerance", time, 0.0..=3_600.0, "seconds")?),
+        Some(time) => {
+            Duration::from_secs_f64(within("pause_tolerance", time, 0.0..=3_600.0, "seconds")?)
+        }
         None => profile.pause_tolerance,
     };
     let period = match options.probe_interval {
