@@ -35,6 +35,7 @@ pub(crate) struct Options {
     pub(crate) datagram_size: Option<i64>,
     pub(crate) name: Option<String>,
     pub(crate) meta: Option<Meta>,
+    #[pyo3(default)]
     pub(crate) receive_meta: bool,
     pub(crate) join_timeout: f64,
     pub(crate) retain_departed: f64,
