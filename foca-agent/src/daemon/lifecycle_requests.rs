@@ -36,7 +36,6 @@ pub(crate) struct LeaveReport {
 }
 
 /// The reload and leave requests that the agent has yet to complete.
-#[derive(Default)]
 pub(crate) struct Requests {
     reload: Notify,
     /// A channel to each client that is waiting for the result of a reload. There is at most one
@@ -44,6 +43,18 @@ pub(crate) struct Requests {
     reload_clients: Mutex<Vec<oneshot::Sender<ReloadReport>>>,
     leave: Notify,
     left: watch::Sender<Option<LeaveReport>>,
+}
+
+// Not derived, because `watch::Sender` has no `Default` in the oldest supported tokio.
+impl Default for Requests {
+    fn default() -> Self {
+        Self {
+            reload: Notify::new(),
+            reload_clients: Mutex::default(),
+            leave: Notify::new(),
+            left: watch::channel(None).0,
+        }
+    }
 }
 
 impl Requests {
