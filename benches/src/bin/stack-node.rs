@@ -21,7 +21,7 @@ enum Command {
         peer: SocketAddrV4,
         downtime_ms: u64,
     },
-    /// Take part in an election, and write to a store while leading
+    /// Join an election, and write to a store while leading
     Candidate(Box<stack::Candidate>),
     /// Join the load generator, print the seconds per ring lookup, then keep a ring current
     Ring { members: usize, addr: SocketAddrV4 },
