@@ -84,8 +84,7 @@ impl<I: Identity> Replica<I> {
     }
 
     /// Handles a peer's report that it holds this version of another member's item, and requests
-    /// that version if ours is missing or older. Returns whether to tell the peer that ours is
-    /// newer.
+    /// that version if ours is missing or older. Returns whether ours is newer.
     pub(crate) fn on_version(&mut self, from: &Peer<I>, version: Version, is_gossip: bool) -> bool {
         let key = version.key;
         if let Some(item) = self.store.any(key) {
@@ -96,7 +95,7 @@ impl<I: Identity> Replica<I> {
             // A restarted member counts from 1 again, and we may not know of the restart yet.
             let may_be_restart = is_gossip && version.version == 1;
             if ours.rank() > version.rank() && self.store.get(key).is_some() && !may_be_restart {
-                return !is_gossip;
+                return true;
             }
         } else if !is_event(key) && self.store.is_full() {
             self.stats.values_refused += 1;

@@ -213,9 +213,15 @@ impl<I: Identity> Meta<I> {
                     .on_version(now, &from.id, version, replica, events);
                 let is_wanted = !is_event(version.key) || events.log.is_wanted(version.version);
                 let is_gossip = matches!(entry, Entry::News(_));
-                if version.key == replica.local_key {
+                let is_outdated = if version.key == replica.local_key {
                     self.values.supersede(now, version, replica);
-                } else if is_wanted && replica.on_version(from, version, is_gossip) {
+                    let ours = replica.local_value();
+                    ours.is_some_and(|item| item.version > version.version)
+                } else {
+                    is_wanted && replica.on_version(from, version, is_gossip)
+                };
+                // Gossip about a newer version is probably under way.
+                if is_outdated && !is_gossip {
                     outbox.push(from, Message::Have(version.key));
                 }
             }

@@ -72,6 +72,26 @@ fn both_sides_of_a_partition_catch_up() {
     assert!(caught_up);
 }
 
+/// Rule: META-4
+#[test]
+fn one_round_repairs_a_value_whichever_side_starts_it() {
+    for starter in [0, 1] {
+        let mut network = cluster(2, 1);
+        // All gossip about the change is lost.
+        network.partition(|_, _| true);
+        set(&mut network, 0, &value(0, 1));
+        network.run_for(seconds(1));
+        network.heal();
+        assert!(!all_see(&network, 0, Some(&value(0, 1))));
+        network.with(&addr(starter), |host, _| {
+            let meta = host.meta.as_mut().expect("enabled");
+            assert!(meta.check_sync(&mut host.foca));
+        });
+        network.run_for(millis(20));
+        assert!(all_see(&network, 0, Some(&value(0, 1))), "{starter}");
+    }
+}
+
 /// Rule: META-5
 #[test]
 fn pulls_for_members_without_metadata_back_off() {
