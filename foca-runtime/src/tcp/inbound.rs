@@ -6,14 +6,14 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::task::{Poll, ready};
+use std::time::Duration;
 
 use foca_core::Instant;
 
 use crate::tcp::counters::{Counters, Series};
 use crate::tcp::dialled_peer::Frame;
 use crate::tcp::limits::{
-    ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, REJECTS_MAX, SWEEP_INTERVAL,
-    VERIFY_TIMEOUT,
+    ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, REJECTS_MAX, VERIFY_TIMEOUT,
 };
 use crate::tcp::network::{Network, Stream, is_out_of_files};
 use crate::tcp::signal::{Signal, Task};
@@ -37,7 +37,7 @@ pub(super) struct Inbound<S> {
     turn: usize,
     /// The index of the connection whose most recent datagram the node has yet to accept or reject.
     judged: Option<usize>,
-    sweep_at: Instant,
+    swept_at: Instant,
     /// A lower bound on the time at which the next connection timeout expires.
     deadline: Option<Instant>,
     chunk: Vec<u8>,
@@ -120,12 +120,23 @@ impl<S: Stream> Inbound<S> {
             accepts: 0,
             turn: 0,
             judged: None,
-            sweep_at: Instant::ZERO,
+            swept_at: Instant::ZERO,
             deadline: None,
             chunk: vec![0; CHUNK_BYTES],
             limits,
             task,
             counters,
+        }
+    }
+
+    /// Marks every socket as ready, if the last sweep was at least `interval` ago.
+    pub(super) fn sweep(&mut self, now: Instant, interval: Duration) {
+        if now >= self.swept_at + interval {
+            self.swept_at = now;
+            self.listener.set();
+            for connection in &self.connections {
+                connection.signal.set();
+            }
         }
     }
 
@@ -136,13 +147,6 @@ impl<S: Stream> Inbound<S> {
         out: &mut [u8],
     ) -> Poll<(usize, SocketAddr)> {
         self.judged = None;
-        if now >= self.sweep_at {
-            self.sweep_at = now + SWEEP_INTERVAL;
-            self.listener.set();
-            for connection in &self.connections {
-                connection.signal.set();
-            }
-        }
         loop {
             let is_full_pass = self.turn == 0;
             if let Some(received) = self.read_remaining(out) {

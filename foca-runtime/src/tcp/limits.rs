@@ -50,6 +50,10 @@ pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// long before its timeout is read in time, even if the executor has not noticed it.
 pub const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
 
+/// Replaces [`SWEEP_INTERVAL`] while no response has been awaited for that long, because a sweep
+/// costs a system call per connection.
+pub(super) const IDLE_SWEEP_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Connection and queue limits of a [`Tcp`](crate::tcp::Tcp) transport.
 ///
 /// By default one transport takes at most two thirds of the process's file descriptors: on Linux

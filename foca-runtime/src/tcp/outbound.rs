@@ -5,13 +5,17 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::Duration;
 
 use foca_core::{Instant, RoundTrip};
 
 use crate::log_throttle::LogThrottle;
 use crate::tcp::counters::{Counters, Series};
 use crate::tcp::dialled_peer::{Frame, Peer, Request};
-use crate::tcp::limits::{Limits, RECONNECTS_MAX, SEND_TIMEOUT, STALL_TIME, UNPROVEN_AGE_MIN};
+use crate::tcp::limits::{
+    IDLE_SWEEP_INTERVAL, Limits, RECONNECTS_MAX, SEND_TIMEOUT, STALL_TIME, SWEEP_INTERVAL,
+    UNPROVEN_AGE_MIN,
+};
 use crate::tcp::network::{Stream, is_out_of_files};
 use crate::tcp::signal::Task;
 
@@ -148,6 +152,15 @@ impl<S: Stream> Outbound<S> {
                     self.unanswered = None;
                 }
             }
+        }
+    }
+
+    /// Returns how often accepted connections must be swept, so that no response is overlooked.
+    pub(super) fn sweep_interval(&self, now: Instant) -> Duration {
+        let mut requests = self.peers.iter().filter_map(|peer| peer.request);
+        match requests.any(|request| request.sent_at + SWEEP_INTERVAL <= now) {
+            true => SWEEP_INTERVAL,
+            false => IDLE_SWEEP_INTERVAL,
         }
     }
 

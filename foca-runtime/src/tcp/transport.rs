@@ -64,6 +64,8 @@ impl<N: Network> Transport for Tcp<N> {
         buf: &mut [u8],
     ) -> Poll<io::Result<(usize, SocketAddr)>> {
         self.task.register(cx);
+        let interval = self.outbound.sweep_interval(now);
+        self.inbound.sweep(now, interval);
         self.inbound.poll_recv(&mut self.network, now, buf).map(Ok)
     }
 

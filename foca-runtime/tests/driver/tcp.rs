@@ -17,6 +17,7 @@ use crate::log::Log;
 
 const MS: Duration = Duration::from_millis(1);
 const TIMEOUT: Duration = Duration::from_millis(500);
+const IDLE_SWEEP_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A frame whose datagram the node accepts. It rejects those that start with `!`.
 const VALID: &[u8] = b"\0\x02ok";
@@ -619,7 +620,7 @@ fn lack_of_files_closes_no_verified_connection() {
     a.poll();
     a.streams.host(addr(0), |host| host.files_max = Some(3));
     a.run(10 * tcp::ACCEPT_PAUSE);
-    a.now = a.now + tcp::SWEEP_INTERVAL;
+    a.now = a.now + IDLE_SWEEP_INTERVAL;
     a.poll();
     assert!(!member.is_closed() && !idle.is_closed());
 
@@ -697,6 +698,8 @@ fn garbage_on_an_evicted_connection_counts_as_one_frame() {
 fn only_ready_connections_are_read_until_the_next_sweep() {
     let mut a = Host::new();
     let mut members: Vec<_> = (0..8).map(|_| a.connect(VALID)).collect();
+    let _probed = a.peer(1);
+    a.request(1);
     a.poll();
     a.received.clear();
     a.streams.host(addr(0), |host| host.reads = 0);
@@ -709,4 +712,23 @@ fn only_ready_connections_are_read_until_the_next_sweep() {
     a.now = a.now + tcp::SWEEP_INTERVAL;
     a.poll();
     assert_eq!(a.received[3], b"ack");
+}
+
+#[test]
+fn sweeps_are_rare_while_responses_are_prompt() {
+    let mut a = Host::new();
+    let member = a.connect(VALID);
+    let _probed = a.peer(1);
+    a.poll();
+    a.received.clear();
+    member.write_unnoticed(b"\0\x05alive");
+    while a.now < Instant::ZERO + IDLE_SWEEP_INTERVAL {
+        a.request(1);
+        a.poll();
+        a.handle_response(1);
+        assert!(a.received.is_empty(), "a sweep at {:?}", a.now);
+        a.now = a.now + tcp::SWEEP_INTERVAL;
+    }
+    a.poll();
+    assert_eq!(a.received, [b"alive"]);
 }
