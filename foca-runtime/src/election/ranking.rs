@@ -157,6 +157,10 @@ pub(crate) struct Standings<I: Addressable> {
 /// The result of applying a candidate filter to [`Standings`].
 pub(crate) struct Tally<I> {
     pub(crate) leader: Option<MemberView<I>>,
+    /// Whether the leader is a peer whose metadata has no election record.
+    pub(crate) is_leader_absent: bool,
+    /// The number of active members that match the filter.
+    pub(crate) candidates: usize,
     /// The greatest fencing token that an active peer has published as a candidate.
     pub(crate) token_floor: u64,
     /// The generation of the next candidate behind this node that publishes no election record.
@@ -196,9 +200,7 @@ impl<I: Addressable> Standings<I> {
             .iter()
             .filter(|(_, member)| is_running && !member.is_me)
             .map(|(position, _)| position)
-            .filter(|Position { addr, .. }| {
-                !records.peers.contains_key(addr) && !self.newcomers.contains(addr)
-            })
+            .filter(|position| self.lacks_record(&position.addr))
             .map(|position| position.rank)
             .find(|generation| *generation >= own_generation);
         let tokens = records
@@ -216,12 +218,22 @@ impl<I: Addressable> Standings<I> {
                 has_led: leader.is_some(),
             }
         });
+        let is_leader_absent = leader.is_some_and(|(Position { addr, .. }, member)| {
+            !member.is_me && member.value().is_some() && self.lacks_record(addr)
+        });
         Tally {
             turn,
+            is_leader_absent,
+            candidates: candidates.len(),
             leader: leader.map(|(_, member)| (*member).clone()),
             token_floor: tokens.max().unwrap_or_default(),
             legacy_successor,
         }
+    }
+
+    /// Returns whether a peer has had time to publish an election record, and has not.
+    fn lacks_record(&self, addr: &MemberKey) -> bool {
+        !self.records.peers.contains_key(addr) && !self.newcomers.contains(addr)
     }
 
     /// Returns whether the member at `first` has been the first candidate for all of

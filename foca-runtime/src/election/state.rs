@@ -17,6 +17,7 @@ use crate::election::record::Record;
 use crate::election::stability::Stability;
 use crate::election::token::Token;
 use crate::election::{Action, Context, MemberTable};
+use crate::log_throttle::LogThrottle;
 use crate::view::publisher::MemberChange;
 use crate::{Addressable, GoneReason, MemberView, View};
 
@@ -51,6 +52,7 @@ pub(crate) struct ElectionState<I: Addressable> {
     must_renew: bool,
     /// Whether the record may differ from `published`.
     must_publish: bool,
+    pub(crate) blocked_log: LogThrottle,
 }
 
 /// Handlers for view changes.
@@ -92,6 +94,7 @@ impl<I: Addressable> ElectionState<I> {
             has_changed: false,
             must_renew: false,
             must_publish: false,
+            blocked_log: LogThrottle::default(),
         }
     }
 

@@ -9,6 +9,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::election::Context;
+use crate::election::ranking::Tally;
 use crate::election::state::ElectionState;
 use crate::notify::Watch;
 use crate::view::publisher::Latest;
@@ -229,6 +230,7 @@ where
             return (None, None);
         };
         let tally = standings.tally(is_candidate, quorum);
+        self.warn_if_blocked(&tally, quorum.max(1));
         if tally.legacy_successor != standings.legacy_successor {
             self.elect(|election, _| election.set_legacy_successor(tally.legacy_successor));
         }
@@ -251,6 +253,29 @@ where
         };
         let holder = format!("{}#{}", leader.id.endpoint(), leader.id.generation());
         (Some(leader), Some(Leadership { token, holder }))
+    }
+
+    /// Logs the obstacles that an election cannot overcome by itself.
+    fn warn_if_blocked(&self, tally: &Tally<I>, quorum: usize) {
+        let candidates = tally.candidates;
+        let is_blocked = tally.is_leader_absent || candidates < quorum;
+        if !is_blocked
+            || self.elect(|election, context| election.blocked_log.admit(context.now)) != Some(true)
+        {
+            return;
+        }
+        match &tally.leader {
+            Some(leader) => tracing::warn!(
+                leader = %leader.id.endpoint(),
+                "the first candidate has not joined the election, so no member leads unless it \
+                 runs 0.1.0"
+            ),
+            None => tracing::warn!(
+                candidates,
+                quorum,
+                "the election has no leader, because too few active members match its filter"
+            ),
+        }
     }
 }
 

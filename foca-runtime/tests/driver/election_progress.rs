@@ -7,6 +7,7 @@ use foca_runtime::metadata::MetaSettings;
 use foca_runtime::testing::Heard;
 use foca_runtime::{Config, Election, NodeId, PostcardCodec};
 
+use crate::log::Log;
 use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -122,6 +123,44 @@ fn first_candidate_with_only_one_way_links_steps_down_once() {
     let identity = cluster.members[0].handle.identity();
     cluster.keeps_leading(1, 30 * SECOND);
     assert_eq!(cluster.members[0].handle.identity(), identity);
+}
+
+#[test]
+fn lack_of_candidates_is_logged_once_a_minute() {
+    for (role, quorum, warning) in [
+        ("wroker", 0, "candidates=0 quorum=1"),
+        ("worker", 4, "candidates=3 quorum=4"),
+    ] {
+        let log = Log::begin();
+        let mut cluster = Cluster::start(3, 0);
+        assert!(!log.text().contains("election"), "{}", log.text());
+        let node = &cluster.members[1].handle;
+        let election = node.election(move |peer| peer.tag("role") == role);
+        let election = election.quorum(quorum);
+        for _ in 0..90 {
+            assert!(election.leader().is_none());
+            cluster.run(SECOND);
+        }
+        assert_eq!(log.text().matches(warning).count(), 2, "{}", log.text());
+    }
+}
+
+#[test]
+fn first_candidate_that_has_not_joined_the_election_is_logged() {
+    let mut cluster = Cluster::start(3, 0);
+    let log = Log::begin();
+    let absent = cluster.net.start(3, EPOCH - 1, |node| {
+        node.config(Config::lan())
+            .seeds([Net::addr(0)])
+            .tags([("role", "worker")])
+    });
+    cluster.members.push(absent);
+    cluster.run(6 * SECOND);
+    assert_eq!(cluster.leaders(), [0; 0]);
+    let text = log.text();
+    let warning = text.lines().find(|line| line.contains("has not joined"));
+    let leader = format!("leader={}", Net::addr(3));
+    assert!(warning.is_some_and(|line| line.contains(&leader)), "{text}");
 }
 
 #[test]
