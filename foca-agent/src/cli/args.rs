@@ -18,7 +18,7 @@ use crate::cli::client_args as client;
 use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
 use crate::cli::effective_settings::{BIND, BIND_ADDR, Settings};
-use crate::cli::profile::{IsFast, accept_fast};
+use crate::cli::profile::{accept_fast, is_fast};
 use crate::cli::tuning::Tuning;
 #[cfg(not(unix))]
 use crate::cli::unix_only;
@@ -195,10 +195,6 @@ pub(crate) enum Action {
 // The doc comment of the flattened `RunOptions` would otherwise describe the command.
 #[command(about = "Run the agent", mut_args = accept_fast)]
 pub(crate) struct AgentOptions {
-    // Before `run`, whose parser removes the value of `--profile`.
-    #[command(flatten)]
-    is_fast: IsFast,
-
     #[command(flatten)]
     pub(crate) run: RunOptions,
 
@@ -311,9 +307,9 @@ pub(crate) struct AgentOptions {
 impl AgentOptions {
     /// Returns the protocol configuration of the profile, with the tuning options applied.
     pub(crate) fn protocol(&self) -> Config {
-        match self.is_fast {
-            IsFast(true) => self.tuning.apply(&Config::fast()),
-            IsFast(false) => self.tuning.apply(&self.run.profile.config()),
+        match is_fast(&self.settings) {
+            true => self.tuning.apply(&Config::fast()),
+            false => self.tuning.apply(&self.run.profile.config()),
         }
     }
 
@@ -334,7 +330,6 @@ impl AgentOptions {
 impl From<RunOptions> for AgentOptions {
     fn from(run: RunOptions) -> Self {
         Self {
-            is_fast: IsFast(false),
             run,
             bind: None,
             tuning: Tuning::default(),

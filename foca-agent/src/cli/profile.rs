@@ -4,9 +4,10 @@
 //! therefore accepts one more name for the option, and reads that name separately.
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser as _};
-use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, ValueEnum as _};
+use clap::{Arg, ValueEnum as _};
 
 use crate::Profile;
+use crate::cli::effective_settings::Settings;
 
 const PROFILE: &str = "profile";
 const FAST: &str = "fast";
@@ -23,28 +24,7 @@ pub(crate) fn accept_fast(option: Arg) -> Arg {
     option.value_parser(PossibleValuesParser::new(names).map(parse))
 }
 
-/// Whether `--profile` is `fast`. It declares no option of its own.
-#[derive(Clone, Debug)]
-pub(crate) struct IsFast(pub(crate) bool);
-
-impl FromArgMatches for IsFast {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        let mut names = matches.get_raw(PROFILE).into_iter().flatten();
-        Ok(Self(names.any(|name| name == FAST)))
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Args for IsFast {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
-    }
+/// Returns whether `--profile` is `fast`.
+pub(crate) fn is_fast(settings: &Settings) -> bool {
+    settings.value(PROFILE) == Some(FAST)
 }

@@ -75,7 +75,6 @@ fn parse_datagram_size(text: &str) -> Result<usize, String> {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
     use foca_runtime_tokio::io::Instant;
     use foca_runtime_tokio::limits::QUERY_BYTES_MAX;
     use foca_runtime_tokio::protocol::Node;
@@ -86,7 +85,8 @@ mod tests {
 
     fn parse(options: &str) -> Result<Config, String> {
         let line = format!("foca-agent run 127.0.0.1:0 {options}");
-        let arguments = Arguments::try_parse_from(line.split_whitespace());
+        let arguments =
+            Arguments::parse_with_config(line.split_whitespace().map(Into::into).collect());
         let Action::Run(options) = arguments.map_err(|error| error.to_string())?.action else {
             panic!("expected the run command");
         };
