@@ -5,7 +5,7 @@ mod client;
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -15,6 +15,7 @@ use tracing::warn;
 use crate::Failure;
 use crate::metrics::SRV_TARGETS_SKIPPED;
 use crate::srv::client::{Client, Record};
+use crate::util::mutex::lock;
 
 /// The prefix that marks a seed as an SRV name, as in Thanos and Loki.
 pub(crate) const PREFIX: &str = "dnssrv+";
@@ -82,7 +83,10 @@ fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<Socke
     pending.retain(|index| records[*index].ips.is_empty());
     let results = look_up(&records, &pending)?;
     let deadline = Instant::now() + TARGETS_TIME_MAX;
-    let mut wait = TARGETS_TIME_MAX;
+    let mut wait = match pending.len() < records.len() {
+        true => SLOW_TARGET_WAIT,
+        false => TARGETS_TIME_MAX,
+    };
     while let Ok((index, found)) = results.recv_timeout(wait.min(deadline - Instant::now())) {
         pending.remove(&index);
         let Record { target, ips, .. } = &mut records[index];
@@ -136,8 +140,7 @@ fn look_up(records: &[Record], indices: &BTreeSet<usize>) -> io::Result<mpsc::Re
 /// repeat for as long as the agent runs.
 fn warn_skipped(seed: &str, used: usize, total: usize) {
     static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);
-    if warned.insert(seed.to_owned()) {
+    if lock(&WARNED).insert(seed.to_owned()) {
         warn!(
             "{seed}: using {used} of {total} SRV targets, because a lookup is limited to \
              {ADDRS_PER_NAME_MAX} targets and skips those that resolve slowly"

@@ -295,8 +295,10 @@ fn slow_targets_do_not_delay_the_lookup() {
     };
     // Only the additional section has the address.
     join(8001);
-    // That section has only the other family, and the first target hangs.
+    // The same, and another target hangs.
     *records.lock().expect("no panic") = &[("slow.test", 9), ("seed.test", 8000)];
+    join(8003);
+    // That section has only the other family.
     *additional.lock().expect("no panic") = RData::AAAA(Ipv6Addr::LOCALHOST.into());
     join(8002);
 }
