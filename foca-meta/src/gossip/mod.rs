@@ -8,6 +8,7 @@ mod pull;
 mod push;
 
 use alloc::collections::BTreeMap;
+use core::time::Duration;
 
 use foca_base::random::Random;
 use foca_base::range_sums::Range;
@@ -22,6 +23,10 @@ use crate::stats::MetaStats;
 use crate::store::key::{Key, is_event};
 use crate::store::{Item, Store};
 use crate::wire::entry::{Content, Version, Want};
+
+/// Minimum time before a pull is repeated. A short probe period must not use up the attempts within
+/// one round trip.
+const PULL_TIMEOUT_MIN: Duration = Duration::from_millis(50);
 
 /// This node's copy of all items, and the three protocols that keep it up to date.
 pub(crate) struct Replica<I: Identity> {
@@ -208,7 +213,7 @@ impl<I: Identity> Replica<I> {
         foca: &mut Foca<I, C, B>,
     ) {
         // Most responses arrive well within the probe timeout.
-        let timeout = foca.config().probe_rtt / 4;
+        let timeout = PULL_TIMEOUT_MIN.max(foca.config().probe_rtt / 4);
         while let Some(request) = self.pulls.next_request(now, timeout) {
             let (key, offset) = (request.key, request.offset);
             let Some(to) = request.to.or_else(|| self.draw_peer(foca)) else {

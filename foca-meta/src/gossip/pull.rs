@@ -141,6 +141,12 @@ impl<I: Clone + PartialEq> Pulls<I> {
         self.next
     }
 
+    /// Returns whether a later version than this one is being fetched.
+    pub(crate) fn awaits_later(&self, key: Key, version: u32) -> bool {
+        let pull = self.all.get(&key);
+        pull.is_some_and(|pull| pull.announced > version)
+    }
+
     /// Returns whether further requests have to wait for responses.
     pub(crate) const fn is_window_full(&self) -> bool {
         self.expected >= EXPECTED_MAX
@@ -331,6 +337,11 @@ impl<I: Clone + PartialEq> Pulls<I> {
         };
         let is_other = pull.partial.as_mut().filter(is_same).is_none();
         if is_other {
+            // Two responders would keep discarding each other's fragments.
+            let is_unasked = pull.from.as_ref().is_some_and(|asked| asked.id != from.id);
+            if is_unasked && pull.partial.is_some() {
+                return None;
+            }
             pull.partial = Some(Box::new(Partial {
                 owner: fragment.owner.clone(),
                 version: fragment.version,
@@ -473,6 +484,27 @@ mod tests {
         }
         let whole = assemble(2, b"cd").map(|content| content.bytes);
         assert_eq!(whole, Some(b"abcdefg"[..].into()));
+    }
+
+    /// Rule: META-10
+    #[test]
+    fn second_responder_does_not_restart_a_reassembly() {
+        let mut pulls = Pulls::new();
+        let [first, second] = [1, 2].map(Peer::unsolicited);
+        pulls.add_announced(7, 2, &first, true);
+        assert!(pulls.next_request(Instant::ZERO, TIMEOUT).is_some());
+        let fragment = |base, offset, bytes| Fragment {
+            owner: 1,
+            version: 2,
+            base: Some(base),
+            total: 2,
+            offset,
+            bytes,
+        };
+        assert_eq!(pulls.assemble(7, &first, fragment(1, 0, b"a")), None);
+        assert_eq!(pulls.assemble(7, &second, fragment(0, 0, b"x")), None);
+        let whole = pulls.assemble(7, &first, fragment(1, 1, b"b"));
+        assert_eq!(whole.map(|content| content.bytes), Some(b"ab"[..].into()));
     }
 
     #[test]

@@ -200,6 +200,14 @@ impl<I: Identity> Values<I> {
         let member = foca.member(owner.addr());
         let is_active = member.is_some_and(|member| member.id == owner && member.state.is_active());
         let is_listed = member.is_some_and(|member| member.id.generation() >= owner.generation());
+        // A late or duplicated response must not disturb the pull of a later version.
+        if let Some(known) = store.any(key)
+            && known.owner == owner
+            && known.version >= version
+            && pulls.awaits_later(key, known.version)
+        {
+            return;
+        }
         let is_stale = store.any(key).is_some_and(|known| {
             known.owner.generation() >= owner.generation()
                 && (known.owner != owner || known.version > version)

@@ -1,10 +1,13 @@
 //! Metadata that spans several datagrams, and MTU black holes.
 
-use foca_meta::{MetaError, VALUE_BYTES_MAX};
+use foca_codec::PostcardCodec;
+use foca_core::{Codec as _, Config};
+use foca_meta::{MetaError, MetaSettings, VALUE_BYTES_MAX};
 use foca_sim_network::{Link, Network};
 
 use crate::support::{
-    Host, Hosts, all_see, cluster, insert_converged, join, seconds, set, value, with_value,
+    Host, Hosts, addr, all_see, cluster, datagram, insert_converged, join, member, millis, seconds,
+    set, value, with_value,
 };
 
 fn long(len: usize, seed: u8) -> Vec<u8> {
@@ -31,6 +34,57 @@ fn largest_value_arrives_at_20_percent_loss() {
     }
     network.run_for(seconds(5));
     assert_eq!(black_holes(&network), 0, "random loss is no black hole");
+}
+
+/// Rule: META-10
+#[test]
+fn long_round_trips_of_the_fast_preset_do_not_stop_a_pull() {
+    for (round_trip, repeats_max) in [(40, 0), (200, u64::MAX)] {
+        let latency = millis(round_trip / 2);
+        let link = Link {
+            latency: latency..=latency,
+            ..Link::default()
+        };
+        let mut network = Network::new(1).with_link(link);
+        let settings = Some(MetaSettings::default());
+        let host = |n| Host::with(n, 1, &Config::fast(), settings.clone(), network.now());
+        let hosts = (0..2).map(host).collect();
+        insert_converged(&mut network, hosts);
+        network.run_for(seconds(5));
+        let repeats = |network: &Hosts| {
+            let meta = network.machine(&addr(1)).expect("a member").meta.as_ref();
+            meta.expect("enabled").stats().pulls_repeated
+        };
+        let before = repeats(&network);
+        set(&mut network, 0, &long(20_000, 0));
+        network.run_for(seconds(2));
+        assert!(all_see(&network, 0, Some(&long(20_000, 0))), "{round_trip}");
+        assert!(repeats(&network) - before <= repeats_max, "{round_trip}");
+    }
+}
+
+/// Rule: META-10
+#[test]
+fn duplicated_response_does_not_end_the_pull_of_a_later_version() {
+    let mut network = cluster(2, 1);
+    network.run_for(seconds(5));
+    let repeated = datagram(&mut network, 0, 1, |writer| {
+        let first = value(0, 0);
+        writer.bytes(&[0, 0, 5])?;
+        writer.with(|out| PostcardCodec.encode_identity(&member(0, 1), out))?;
+        // The version, the length, the offset and the length of the fragment.
+        writer.bytes(&[1, first.len() as u8, 0, first.len() as u8])?;
+        writer.bytes(&first)
+    });
+    set(&mut network, 0, &long(20_000, 0));
+    // Less than the time until the change is announced again.
+    for _ in 0..50 {
+        network.inject(&addr(1), &repeated);
+        network.run_for(millis(1));
+    }
+    let meta = network.machine(&addr(1)).expect("a member").meta.as_ref();
+    assert_eq!(meta.expect("enabled").stats().datagrams_malformed, 0);
+    assert!(all_see(&network, 0, Some(&long(20_000, 0))));
 }
 
 fn black_holes(network: &Hosts) -> u64 {
