@@ -157,7 +157,9 @@ impl<S: Stream> Outbound<S> {
 
     /// Returns how often accepted connections must be swept, so that no response is overlooked.
     pub(super) fn sweep_interval(&self, now: Instant) -> Duration {
-        let mut requests = self.peers.iter().filter_map(|peer| peer.request);
+        // Dials to a failed host go on for hours.
+        let connected = self.peers.iter().filter(|peer| !peer.is_dialling());
+        let mut requests = connected.filter_map(|peer| peer.request);
         match requests.any(|request| request.sent_at + SWEEP_INTERVAL <= now) {
             true => SWEEP_INTERVAL,
             false => IDLE_SWEEP_INTERVAL,

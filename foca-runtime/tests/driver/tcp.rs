@@ -719,6 +719,9 @@ fn sweeps_are_rare_while_responses_are_prompt() {
     let mut a = Host::new();
     let member = a.connect(VALID);
     let _probed = a.peer(1);
+    let _silent = a.peer(2);
+    a.streams.host(addr(2), |host| host.dials_lost = 1);
+    a.request(2);
     a.poll();
     a.received.clear();
     member.write_unnoticed(b"\0\x05alive");
