@@ -417,6 +417,14 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for NodeConfig<I, C,
             .finish_non_exhaustive()
     }
 }
+
+/// Returns the shortest delay of the driver that can count as a stall. It is below a second only if
+/// a leader can be replaced that quickly.
+pub(crate) fn stall_min(config: &Config) -> Duration {
+    let failover = config.pause_tolerance.saturating_add(config.handover_delay);
+    failover.min(Duration::from_secs(1))
+}
+
 /// Returns how much longer the runtime's own checks wait for a paused process.
 pub(crate) fn tolerated_pause(config: &Config) -> Duration {
     match config.runtime_tolerates_pauses {

@@ -11,7 +11,7 @@ use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
 use foca_meta::{PING_QUERY, QueryError, UserEvent};
 
 use crate::Addressable;
-use crate::config::{Retention, tolerated_pause};
+use crate::config::{Retention, stall_min, tolerated_pause};
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
 use crate::election::state::ElectionState;
@@ -20,10 +20,6 @@ use crate::node::Node;
 use crate::node::leave::{Stage, flush_deadline};
 use crate::notify::Wakers;
 use crate::view::publisher::Publisher;
-
-/// Minimum time by which the driver must be overdue before leader election treats it as stalled,
-/// however short the probe period is.
-const STALL_MIN: Duration = Duration::from_secs(1);
 
 /// The longest pause of its quorum that a candidate waits for. A leader on the minority side of a
 /// partition must stop soon, because a firewall that rejects probes voids the majority's tolerance.
@@ -289,7 +285,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Returns a snapshot of the election state, or `None` while this node cannot tell who leads.
     pub(crate) fn standings(&mut self) -> Option<Standings<I>> {
         // After a stall, the application may run before the driver has detected it.
-        let tolerance = (2 * self.node.config().probe_period).max(STALL_MIN);
+        let config = self.node.config();
+        let tolerance = (2 * config.probe_period).max(stall_min(config));
         let due = self.node.poll_timeout();
         if due.is_some_and(|due| self.node.now() >= due + tolerance) {
             self.on_stall();

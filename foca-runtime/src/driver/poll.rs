@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Reject, RoundTrip, Unsent};
 
+use crate::config::stall_min;
 use crate::driver::shared::{Guard, LockedState, Shared};
 use crate::driver::watchdog::stall_timeout;
 use crate::engine::Phase;
@@ -38,9 +39,6 @@ pub const RECEIVE_ERRORS_MAX: usize = 64;
 /// How long receiving pauses after [`RECEIVE_ERRORS_MAX`] consecutive errors.
 pub const RECEIVE_PAUSE: Duration = Duration::from_millis(10);
 
-/// The driver checks for a process stall or system suspend only if it runs at least this late.
-const STALL_MIN: Duration = Duration::from_secs(1);
-
 /// Receive buffer size that fits any UDP datagram.
 const RECEIVED_BYTES_MAX: usize = 65_536;
 
@@ -69,6 +67,8 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     wakes_at: Option<Instant>,
     /// The stall timeout that was in effect at the end of the most recent round.
     stall_timeout: Duration,
+    /// The driver checks for a process stall or system suspend only if it runs at least this late.
+    stall_min: Duration,
     /// The total time that the machine had been suspended as of the previous check.
     suspended: Duration,
     lookup: Lookup,
@@ -102,6 +102,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let mut state = shared.lock();
         state.engine.node.expect_refusals();
         let stall_timeout = stall_timeout(state.engine.node.config());
+        let stall_min = stall_min(state.engine.node.config());
         let received_bytes = match cuts_off {
             // The extra byte reveals an oversized datagram.
             true => state.engine.node.config().datagram_bytes_max + 1,
@@ -112,6 +113,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             shared,
             wakes_at: None,
             stall_timeout,
+            stall_min,
             suspended: io.suspended(),
             io,
             received: vec![0; received_bytes],
@@ -165,6 +167,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         };
         let is_notified = state.engine.node.leaving.stage() == Stage::Notified;
         self.stall_timeout = stall_timeout(state.engine.node.config());
+        self.stall_min = stall_min(state.engine.node.config());
         shared.deliver(state, view_subscribers);
 
         if is_notified && self.unsent.is_none() && self.io.is_flushed() {
@@ -200,7 +203,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let suspended = self.io.suspended();
         let newly_suspended = suspended.saturating_sub(self.suspended);
         let stalled_for = now.duration_since(wakes_at) + newly_suspended;
-        if stalled_for < STALL_MIN {
+        if stalled_for < self.stall_min {
             return;
         }
         self.suspended = suspended;

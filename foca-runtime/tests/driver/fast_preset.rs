@@ -79,6 +79,24 @@ fn long_pause_tolerance_does_not_prolong_a_minority_leader() {
 }
 
 #[test]
+fn pause_that_outlasts_a_failover_interrupts_the_leader() {
+    let intolerant = Config::fast().with(|new| new.pause_tolerance = Duration::ZERO);
+    let intolerant = intolerant.expect("valid");
+    for (config, is_stall) in [(intolerant, true), (Config::fast(), false)] {
+        let net = Net::new();
+        let mut peer = net.start(1, 2, |node| node.config(config.clone()));
+        let mut member = MockMember::new(&net, config, &[Net::addr(1)]);
+        let election = member.handle.election(|_| true);
+        member.run(&mut [&mut peer], 5 * SECOND);
+        assert!(election.leadership().is_some());
+        member.stall(&mut [&mut peer], 14 * STEP);
+        assert_eq!(election.leadership().is_none(), is_stall);
+        member.run(&mut [&mut peer], STEP);
+        assert_eq!(member.handle.driver_stats().stalls, u64::from(is_stall));
+    }
+}
+
+#[test]
 fn tolerated_pause_is_no_stall() {
     for (config, seconds) in [(Config::fast(), 5), (tuned_lan(), 2)] {
         let timeout = SECOND * seconds;
