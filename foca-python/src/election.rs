@@ -34,36 +34,34 @@ impl Election {
         }
     }
 
-    fn get(&self) -> PyResult<&foca_runtime_tokio::Election> {
-        self.lifecycle.check_process()?;
-        let election = self.election.as_ref();
-        election.ok_or_else(|| EndedError::new_err("the election was dropped"))
+    fn with<T>(&self, call: impl FnOnce(&foca_runtime_tokio::Election) -> T) -> PyResult<T> {
+        let _log = self.lifecycle.enter()?;
+        let output = self.election.as_ref().map(call);
+        output.ok_or_else(|| EndedError::new_err("the election was dropped"))
     }
 }
 
 #[pymethods]
 impl Election {
     fn leader(&self) -> PyResult<Option<RawMember>> {
-        Ok(self.get()?.leader().as_ref().map(raw_member))
+        self.with(|election| election.leader().as_ref().map(raw_member))
     }
 
     fn leadership(&self) -> PyResult<Option<(u64, String)>> {
-        let leadership = self.get()?.leadership();
+        let leadership = self.with(foca_runtime_tokio::Election::leadership)?;
         Ok(leadership.map(|leadership| (leadership.token, leadership.holder)))
     }
 
     fn rejected(&self, stored_token: u64) -> PyResult<()> {
-        self.get()?.rejected(stored_token);
-        Ok(())
+        self.with(|election| election.rejected(stored_token))
     }
 
     fn step_down(&self) -> PyResult<()> {
-        self.get()?.step_down();
-        Ok(())
+        self.with(foca_runtime_tokio::Election::step_down)
     }
 
     fn listen(&self) -> PyResult<ElectionListener> {
-        let mut election = self.get()?.clone();
+        let mut election = self.with(Clone::clone)?;
         let ended = Pollable::new(&self.lifecycle, move |cx| {
             while ready!(pin!(election.changed()).poll(cx)).is_ok() {}
             Poll::Ready(())

@@ -69,7 +69,7 @@ impl Node {
     /// Returns the current membership view. Raises `EndedError` if the node has failed, because the
     /// view is then stale.
     fn view(&self) -> PyResult<View> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         match self.lifecycle.failure.get() {
             Some(Some(failure)) => Err(EndedError::new_err(failure.clone())),
             _ => Ok(self.handle.view()),
@@ -149,9 +149,9 @@ impl Node {
     #[getter]
     fn addr(&self) -> String {
         // In a forked child, the node's lock may be held forever.
-        match self.lifecycle.check_process() {
-            Ok(()) => self.handle.identity().socket_addr().to_string(),
-            Err(_) => self.first_addr.to_string(),
+        match self.lifecycle.is_here() {
+            true => self.handle.identity().socket_addr().to_string(),
+            false => self.first_addr.to_string(),
         }
     }
 
@@ -166,7 +166,7 @@ impl Node {
 
     #[getter]
     fn has_ended(&self) -> PyResult<bool> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Ok(self.handle.has_ended())
     }
 
@@ -186,7 +186,7 @@ impl Node {
 
     #[getter]
     fn not_ready(&self) -> PyResult<Option<String>> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         let failure = self.lifecycle.failure.get().cloned().flatten();
         let readiness = self.handle.readiness();
         Ok(failure.or_else(|| (!readiness.is_ready()).then(|| readiness.to_string())))
@@ -194,7 +194,7 @@ impl Node {
 
     #[getter]
     fn unreachable_seeds(&self) -> PyResult<Vec<String>> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Ok(self.handle.unreachable_seeds())
     }
 
@@ -206,54 +206,54 @@ impl Node {
     }
 
     fn election(&self, tags: Meta, quorum: usize) -> PyResult<Election> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Ok(Election::new(&self.handle, &self.lifecycle, tags, quorum))
     }
 
     /// Returns the fencing token if this node is the leader among the members with these tags.
     fn leading(&self, tags: Meta) -> PyResult<Option<u64>> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Ok(self.handle.leading(|member| has(member, &tags)))
     }
 
     fn step_down(&self) -> PyResult<()> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         self.handle.step_down();
         Ok(())
     }
 
     fn set_meta(&self, meta: Meta) -> PyResult<()> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         self.handle.set_tags(meta).map_err(meta_error)
     }
 
     fn set_tag(&self, key: String, value: String) -> PyResult<()> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         self.handle.set_tag(key, value).map_err(meta_error)
     }
 
     fn remove_tag(&self, key: &str) -> PyResult<()> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         self.handle.remove_tag(key).map_err(meta_error)
     }
 
     fn listen(&self) -> PyResult<Listener> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Listener::new(&self.handle, &self.lifecycle)
     }
 
     fn send_event(&self, name: String, payload: Text) -> PyResult<()> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         messages::send_event(&self.handle, name, payload.bytes())
     }
 
     fn events(&self) -> PyResult<Events> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Events::new(&self.handle, &self.lifecycle)
     }
 
     fn queries(&self) -> PyResult<Queries> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Queries::new(&self.handle, &self.lifecycle)
     }
 
@@ -298,13 +298,13 @@ impl Node {
 
     /// Returns the metrics in the Prometheus text format.
     fn prometheus(&self) -> PyResult<String> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         Ok(self.handle.prometheus())
     }
 
     /// Returns all counters by name.
     fn stats(&self) -> PyResult<Vec<(String, Number)>> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         let (protocol, driver) = (self.handle.stats(), self.handle.driver_stats());
         let metrics = protocol.iter().chain(driver.iter());
         // Membership events are never read, so this counter is meaningless here.
@@ -360,7 +360,7 @@ fn start(
         let _context = runtime.enter();
         with_default(&log, || spawn(register(sockets)?, node))?
     };
-    let lifecycle = Arc::new(Lifecycle::new());
+    let lifecycle = Arc::new(Lifecycle::new(log.downgrade()));
     let (own_handle, own_lifecycle) = (handle.clone(), Arc::clone(&lifecycle));
     let thread = thread::Builder::new().name("foca".to_owned());
     thread.spawn(move || {

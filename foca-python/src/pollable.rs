@@ -25,7 +25,7 @@ impl<T> Pollable<T> {
         lifecycle: &Arc<Lifecycle>,
         source: impl FnMut(&mut Context<'_>) -> Poll<T> + Send + Sync + 'static,
     ) -> PyResult<Self> {
-        lifecycle.check_process()?;
+        lifecycle.enter()?;
         Ok(Self {
             source: Some(Box::new(source)),
             lifecycle: Arc::clone(lifecycle),
@@ -36,7 +36,7 @@ impl<T> Pollable<T> {
     /// Polls the future or stream, and returns its value. `None` means that the value is not ready:
     /// wait until `fileno` is readable, then call again.
     pub(crate) fn poll(&mut self) -> PyResult<Option<T>> {
-        self.lifecycle.check_process()?;
+        let _log = self.lifecycle.enter()?;
         let waker = self.wakeup.rearm();
         let poll = self.source.as_mut();
         let poll = poll.map(|source| source(&mut Context::from_waker(&waker)));

@@ -1,11 +1,13 @@
 """The blocking API."""
 
+import os
 import signal
 import sys
 import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 from conftest import Program, history, started
@@ -80,6 +82,35 @@ def test_failed_join_is_logged_on_both_sides(caplog: pytest.LogCaptureFixture) -
         while not (lines("no answer for") and lines("datagrams were rejected")):
             time.sleep(0.01)
         assert f" from {bank.addr}: " in lines("no answer for")[0]
+
+
+@pytest.mark.parametrize("is_waiting", [False, True])
+def test_election_without_candidates_is_logged(
+    caplog: pytest.LogCaptureFixture, *, is_waiting: bool
+) -> None:
+    with blocking.join(ANY, profile="fast", meta={"role": "worker"}) as node:
+        election = node.election(role="wroker")
+        deadline = time.monotonic() + 10
+        while "too few active members" not in caplog.text:
+            assert time.monotonic() < deadline
+            if is_waiting:
+                with pytest.raises(TimeoutError):
+                    election.elected(timeout=0.1)
+            else:
+                assert election.leadership is None
+                time.sleep(0.01)
+
+
+def test_long_delay_of_a_tag_change_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    with ExitStack() as stack:
+        seed = stack.enter_context(join())
+        nodes = [seed, *(stack.enter_context(join(seed.addr)) for _ in range(5))]
+        deadline = time.monotonic() + 30
+        while "exceed the rate limit" not in caplog.text:
+            assert time.monotonic() < deadline
+            for node in nodes:
+                node.set_tag("load", os.urandom(30_000).hex())
+            time.sleep(0.1)
 
 
 def test_ctrl_c_interrupts_a_wait_and_leaves_gracefully(python: Callable[..., Program]) -> None:
