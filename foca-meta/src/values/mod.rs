@@ -11,6 +11,7 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Member};
 
 use crate::gossip::Replica;
 use crate::outbox::Peer;
+use crate::store::Item;
 use crate::values::rate_limit::RateLimit;
 use crate::wire::entry::{Fragment, Version};
 
@@ -201,11 +202,9 @@ impl<I: Identity> Values<I> {
         let is_active = member.is_some_and(|member| member.id == owner && member.state.is_active());
         let is_listed = member.is_some_and(|member| member.id.generation() >= owner.generation());
         // A late or duplicated response must not disturb the pull of a later version.
-        if let Some(known) = store.any(key)
-            && known.owner == owner
-            && known.version >= version
-            && pulls.awaits_later(key, known.version)
-        {
+        let is_repeat = |known: &&Item<I>| known.owner == owner && known.version >= version;
+        let known = store.any(key).filter(is_repeat);
+        if known.is_some_and(|known| pulls.awaits_later(key, known.version)) {
             return;
         }
         let is_stale = store.any(key).is_some_and(|known| {
