@@ -134,7 +134,7 @@ impl Query {
     }
 
     fn take(&self) -> PyResult<runtime::Query> {
-        let _log = self.lifecycle.enter()?;
+        self.lifecycle.enter()?;
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         let answered = || PyRuntimeError::new_err("this query has been answered");
         open.take().ok_or_else(answered)

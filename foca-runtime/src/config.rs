@@ -418,11 +418,13 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for NodeConfig<I, C,
     }
 }
 
-/// Returns the shortest delay of the driver that can count as a stall. It is below a second only if
-/// a leader can be replaced that quickly.
+/// A shorter delay of the driver is no stall, unless a leader can be replaced that quickly.
+const STALL_MIN: Duration = Duration::from_secs(1);
+
+/// Returns the shortest delay of the driver that can count as a stall.
 pub(crate) fn stall_min(config: &Config) -> Duration {
     let failover = config.pause_tolerance.saturating_add(config.handover_delay);
-    failover.min(Duration::from_secs(1))
+    failover.min(STALL_MIN)
 }
 
 /// Returns how much longer the runtime's own checks wait for a paused process.

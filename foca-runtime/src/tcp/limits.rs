@@ -46,8 +46,9 @@ pub const ACCEPTS_PER_POLL_MAX: usize = 256;
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Minimum time between two sweeps, which read all accepted connections. Between sweeps, only
-/// connections that the executor reports as ready are read. So an ack that arrives at least this
-/// long before its timeout is read in time, even if the executor has not noticed it.
+/// connections that the executor reports as ready are read. So a direct ack that arrives at least
+/// this long before its timeout is read in time, even if the executor has not noticed it. While no
+/// response is late, sweeps are 250 ms apart.
 pub const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Replaces [`SWEEP_INTERVAL`] while no response has been awaited for that long, because a sweep
