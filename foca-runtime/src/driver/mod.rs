@@ -1,6 +1,7 @@
 //! The driver: the future that connects a node to its socket and timer.
 
 pub(crate) mod event_queue;
+pub(crate) mod pending_queries;
 pub(crate) mod poll;
 pub(crate) mod shared;
 pub(crate) mod stats;

@@ -1,18 +1,18 @@
 //! State shared between a driver and its handles.
 
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::Waker;
 
 use foca_core::{Broadcasts, Codec, Instant};
-use foca_meta::{Meta, QueryError};
+use foca_meta::Meta;
 
 use crate::Addressable;
 use crate::driver::event_queue::EventQueue;
+use crate::driver::pending_queries::PendingQueries;
 use crate::driver::stats::DriverStats;
 use crate::driver::watchdog::{Watchdog, stall_timeout};
-use crate::engine::{Engine, Phase, QueryResult};
+use crate::engine::{Engine, Phase};
 use crate::io::adapter::WriteMetrics;
 use crate::io::clock::Clock;
 use crate::metadata::user_events::EventLog;
@@ -39,8 +39,7 @@ pub(crate) type Guard<'a, I, C, B> = MutexGuard<'a, LockedState<I, C, B>>;
 pub(crate) struct LockedState<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) engine: Engine<I, C, B>,
     pub(crate) stats: DriverStats,
-    /// The slots through which tasks receive the responses to their queries, by query ID.
-    pub(crate) pending_queries: BTreeMap<u32, Arc<Watched<Option<QueryResult>>>>,
+    pub(crate) pending_queries: PendingQueries,
     /// Taken and woken by the next command.
     driver: Option<Waker>,
 }
@@ -60,7 +59,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let state = LockedState {
             engine,
             stats: DriverStats::default(),
-            pending_queries: BTreeMap::new(),
+            pending_queries: PendingQueries::default(),
             driver: None,
         };
         Arc::new(Self {
@@ -132,16 +131,12 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         }
         let member_events = take(&mut state.engine.member_events);
         let user_events = take(&mut state.engine.user_events);
-        let responses: Vec<_> = take(&mut state.engine.responses)
-            .into_iter()
-            .filter_map(|(id, response)| Some((state.pending_queries.remove(&id)?, response)))
-            .collect();
+        let responses = take(&mut state.engine.responses);
+        let completed = state.pending_queries.complete(responses);
         drop(state);
 
         view_subscribers.wake();
-        for (slot, response) in responses {
-            slot.change(|slot| *slot = Some(response));
-        }
+        completed.deliver();
         if has_query {
             self.queries.change(|_| ());
         }
@@ -193,10 +188,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let driver = state.driver.take();
         self.deliver(state, view_subscribers);
         drop(driver);
-        let unanswered = take(&mut self.lock().pending_queries);
-        for slot in unanswered.into_values() {
-            slot.change(|slot| *slot = Some(Err(QueryError::Stopped)));
-        }
+        let unanswered = self.lock().pending_queries.fail_all();
+        unanswered.deliver();
         self.queries.change(|has_ended| *has_ended = true);
         self.events.change(EventQueue::end);
         self.user_events.change(EventLog::end);

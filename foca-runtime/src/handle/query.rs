@@ -4,7 +4,6 @@ use std::fmt;
 use std::future::poll_fn;
 use std::mem::take;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use foca_meta::{QueryError, RESPONSE_BYTES_MAX};
 use futures_core::Stream;
 
 use crate::engine::{Phase, QueryResult};
-use crate::notify::{Watch, Watched};
+use crate::notify::Watch;
 use crate::{Addressable, Handle, NodeId};
 
 /// # Queries
@@ -50,15 +49,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         payload: &[u8],
         timeout: Duration,
     ) -> Result<Vec<u8>, QueryError> {
-        let slot = Watched::new(None);
-        let query_id = self.shared().command(|state, now| {
+        let (query_id, slot) = self.shared().command(|state, now| {
             if state.engine.phase() != Phase::Running {
                 return Err(QueryError::Stopped);
             }
             let node = &mut state.engine.node;
             let query_id = node.query(now, member, (name, payload), timeout)?;
-            state.pending_queries.insert(query_id, Arc::clone(&slot));
-            Ok(query_id)
+            Ok((query_id, state.pending_queries.insert(query_id)))
         })?;
         let _question = CancelOnDrop {
             node: self,
@@ -109,7 +106,7 @@ struct CancelOnDrop<'a, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
     fn drop(&mut self) {
         let mut state = self.node.shared().lock();
-        if state.pending_queries.remove(&self.query_id).is_some() {
+        if state.pending_queries.cancel(self.query_id) {
             state.engine.node.cancel_query(self.query_id);
         }
     }
