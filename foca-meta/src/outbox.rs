@@ -39,7 +39,18 @@ pub(crate) enum Message {
     /// An outgoing query, with the milliseconds left until it times out.
     Query { number: u32, millis: u32 },
     /// The response to the peer's query with this number.
-    Response(u32),
+    Response(u32, Reply),
+}
+
+/// The content of a [`Message::Response`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Reply {
+    /// The state of the query in the response cache when the message is encoded.
+    Cached,
+    /// There is no handler for the query.
+    Decline,
+    /// The query was not accepted.
+    Retry,
 }
 
 /// Maximum number of datagrams sent per request for a metadata value that spans several datagrams.
@@ -60,7 +71,7 @@ impl Message {
     pub(crate) const fn is_response(self) -> bool {
         matches!(
             self,
-            Self::Describe(_) | Self::Have(_) | Self::Send(..) | Self::Response(_)
+            Self::Describe(_) | Self::Have(_) | Self::Send(..) | Self::Response(..)
         )
     }
 
@@ -76,7 +87,7 @@ impl Message {
     /// Returns whether the message is a query or a query response. These are sent in separate
     /// datagrams, because early 0.1.0 builds reject any datagram that contains one.
     const fn is_query_traffic(self) -> bool {
-        matches!(self, Self::Query { .. } | Self::Response(_))
+        matches!(self, Self::Query { .. } | Self::Response(..))
     }
 }
 

@@ -40,11 +40,11 @@ foca_core::counters! {
         /// Incoming queries rejected because 4,096 were being tracked, or because 32 from the same
         /// member were awaiting a response.
         pub questions_refused: u64,
-        /// Queries dropped as late duplicates, or because they were overtaken by too many later
-        /// ones of their sender.
+        /// Queries dropped as late duplicates, because their sender reused a number, or because
+        /// they were overtaken by too many later ones of their sender.
         pub queries_stale: u64,
         /// Records of past query numbers, kept to detect duplicates, that were evicted because more
-        /// than 16,384 addresses, or more than 8 processes at one address, sent queries.
+        /// than 16,384 addresses sent queries, or one address started too many sequences of numbers.
         pub query_windows_evicted: u64,
         /// Number of times that the path to a peer was found to drop full-size datagrams. Each
         /// time, metadata is limited to datagrams of 1,024 bytes for ten minutes.

@@ -205,6 +205,15 @@ impl<I: Identity> Meta<I> {
         Ok(number)
     }
 
+    /// Numbers new queries from a fresh random start, into which `entropy` is mixed. Pending queries
+    /// keep their numbers.
+    ///
+    /// Call it after a stall or a jump of the wall clock. The process may then have been restored
+    /// from a snapshot, and peers drop queries whose numbers they have already seen.
+    pub fn restart_query_numbers(&mut self, now: Instant, entropy: u64) {
+        self.queries.outgoing.numbering.restart(now, entropy);
+    }
+
     /// Cancels a pending outgoing query. It is no longer retransmitted and reports no result.
     pub fn cancel_query(&mut self, number: u32) {
         self.queries.outgoing.cancel(number);

@@ -235,9 +235,8 @@ impl<I: Identity> Meta<I> {
             Entry::Value(fragment) => self.values.receive(now, from, fragment, replica, foca),
             Entry::Event(event) => events.receive(now, event, replica, foca),
             Entry::Query(query) => {
-                // An unverified sender is told to retry with an address validation token.
-                if from.is_unverified() || queries.incoming.receive(now, from, query) {
-                    outbox.push(from, Message::Response(query.number));
+                if let Some(reply) = queries.incoming.receive(now, from, query) {
+                    outbox.push(from, Message::Response(query.number, reply));
                 }
             }
             Entry::Response(number, response) => {

@@ -5,12 +5,14 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::hash::Hasher as _;
 use core::time::Duration;
 
 use foca_core::{Identity, Instant};
+use siphasher::sip::SipHasher24;
 
 use crate::config::{INCOMING_QUERIES_MAX, QUERIES_PER_MEMBER_MAX, QUERY_TIME_MAX};
-use crate::outbox::Peer;
+use crate::outbox::{Peer, Reply};
 use crate::query::replay::ReplayFilter;
 use crate::wire::query::{Query, Response};
 
@@ -46,6 +48,8 @@ pub struct UserQuery<I> {
 struct CacheEntry<I> {
     /// The query's sender, with the address validation token that it sent most recently.
     from: Peer<I>,
+    /// A hash of the query's name and payload, which tells a retransmission from a reused number.
+    digest: u64,
     /// When the cache entry expires.
     expires_at: Instant,
     response: Response<Box<[u8]>>,
@@ -56,6 +60,7 @@ pub(crate) struct IncomingQueries<I: Identity> {
     cache: BTreeMap<(I::Addr, u32), CacheEntry<I>>,
     /// The numbers of queries that have expired from `cache`.
     pub(crate) expired: ReplayFilter<I::Addr>,
+    seed: u64,
     scan_at: Instant,
     /// Queries that the application has not read yet.
     unread: VecDeque<UserQuery<I>>,
@@ -64,10 +69,11 @@ pub(crate) struct IncomingQueries<I: Identity> {
 }
 
 impl<I: Identity> IncomingQueries<I> {
-    pub(crate) const fn new() -> Self {
+    pub(crate) const fn new(seed: u64) -> Self {
         Self {
             cache: BTreeMap::new(),
             expired: ReplayFilter::new(),
+            seed,
             scan_at: Instant::ZERO,
             unread: VecDeque::new(),
             rejected: 0,
@@ -75,19 +81,39 @@ impl<I: Identity> IncomingQueries<I> {
         }
     }
 
-    /// Handles an incoming query. Returns whether to respond immediately, because the query is a
-    /// retransmission or a ping, or because a limit was reached.
-    pub(crate) fn receive(&mut self, now: Instant, from: &Peer<I>, query: Query<'_>) -> bool {
+    /// Handles an incoming query. Returns the reply to send immediately, if there is one.
+    pub(crate) fn receive(
+        &mut self,
+        now: Instant,
+        from: &Peer<I>,
+        query: Query<'_>,
+    ) -> Option<Reply> {
         let addr = from.id.addr();
-        if let Some(entry) = self.cache.get_mut(&(addr.clone(), query.number)) {
-            entry.from = from.clone();
-            return true;
+        let key = (addr.clone(), query.number);
+        let digest = self.digest(&query);
+        let cached = self.cache.get_mut(&key);
+        match cached.filter(|entry| entry.digest == digest) {
+            Some(_) if from.is_unverified() => return Some(Reply::Cached),
+            Some(entry) => {
+                entry.from = from.clone();
+                return Some(Reply::Cached);
+            }
+            // The reply carries an address validation token.
+            None if from.is_unverified() => return Some(Reply::Retry),
+            // A ping has no effect, so a duplicate is harmless and nothing has to be remembered.
+            None if query.name == PING_QUERY => return Some(Reply::Decline),
+            None => {}
+        }
+        // The sender has reused a number, and would take any response to the earlier query for the
+        // response to this one. So neither query gets one.
+        if self.cache.remove(&key).is_some() {
+            self.expired.insert(addr, query.number);
         }
         self.expire(now);
         if self.expired.contains(addr, query.number) {
             // No response: `Retry` would tell the sender that the query was never delivered.
             self.stale += 1;
-            return false;
+            return None;
         }
         let sender_keys = (addr.clone(), 0)..=(addr.clone(), u32::MAX);
         let from_sender = self.cache.range(sender_keys);
@@ -95,22 +121,17 @@ impl<I: Identity> IncomingQueries<I> {
         let tracked = self.cache.len().max(self.unread.len());
         if tracked >= INCOMING_QUERIES_MAX || open.count() >= QUERIES_PER_MEMBER_MAX {
             self.rejected += 1;
-            return true;
+            // Not `Retry`, because a retransmission may be accepted before the reply is sent.
+            return Some(Reply::Cached);
         }
         let within = Duration::from_millis(query.millis.into()).min(QUERY_TIME_MAX);
-        let is_ping = query.name == PING_QUERY;
         let entry = CacheEntry {
             from: from.clone(),
+            digest,
             expires_at: now + within + CACHE_GRACE,
-            response: match is_ping {
-                true => Response::NoHandler,
-                false => Response::Pending,
-            },
+            response: Response::Pending,
         };
-        self.cache.insert((addr.clone(), query.number), entry);
-        if is_ping {
-            return true;
-        }
+        self.cache.insert(key, entry);
         self.unread.push_back(UserQuery {
             from: from.id.clone(),
             name: query.name.into(),
@@ -118,7 +139,15 @@ impl<I: Identity> IncomingQueries<I> {
             within,
             number: query.number,
         });
-        false
+        None
+    }
+
+    fn digest(&self, query: &Query<'_>) -> u64 {
+        let mut hasher = SipHasher24::new_with_keys(self.seed, 5);
+        hasher.write_u8(query.name.len() as u8);
+        hasher.write(query.name.as_bytes());
+        hasher.write(query.payload);
+        hasher.finish()
     }
 
     /// Moves expired queries from the response cache to the replay filter.
@@ -173,5 +202,34 @@ impl<I: Identity> IncomingQueries<I> {
             }
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use core::net::SocketAddr;
+
+    /// Rule: ASK-7
+    #[test]
+    fn unverified_sender_gets_only_its_own_response_and_evicts_none() {
+        let mut incoming = IncomingQueries::new(1);
+        let verified = Peer::unsolicited(SocketAddr::from(([10, 0, 0, 1], 7946)));
+        let unverified = Peer {
+            room: 100,
+            ..verified.clone()
+        };
+        let mut receive = |from, payload| {
+            let query = Query {
+                number: 7,
+                millis: 1_000,
+                name: "load",
+                payload,
+            };
+            incoming.receive(Instant::ZERO, from, query)
+        };
+        assert_eq!(receive(&verified, b"old"), None);
+        assert_eq!(receive(&unverified, b"new"), Some(Reply::Retry));
+        assert_eq!(receive(&unverified, b"old"), Some(Reply::Cached));
     }
 }

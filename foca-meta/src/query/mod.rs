@@ -1,6 +1,7 @@
 //! Queries: request/response exchanges between members.
 
 pub(crate) mod incoming;
+mod numbering;
 pub(crate) mod outgoing;
 mod replay;
 
@@ -10,7 +11,7 @@ use alloc::vec::Vec;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
 use crate::error::QueryError;
-use crate::outbox::{Message, Outbox, Peer};
+use crate::outbox::{Message, Outbox, Peer, Reply};
 use crate::query::incoming::{IncomingQueries, UserQuery};
 use crate::query::outgoing::OutgoingQueries;
 use crate::wire::query::Response;
@@ -25,7 +26,7 @@ impl<I: Identity> Queries<I> {
     pub(crate) fn new(seed: u64, generation: u64, now: Instant) -> Self {
         Self {
             outgoing: OutgoingQueries::new(seed, generation, now),
-            incoming: IncomingQueries::new(),
+            incoming: IncomingQueries::new(seed),
         }
     }
 
@@ -33,9 +34,13 @@ impl<I: Identity> Queries<I> {
     pub(crate) fn deliver_locally(&mut self, now: Instant, number: u32) {
         if let Some(pending) = self.outgoing.get(number)
             && let query = pending.to_wire(number, pending.millis(now))
-            && self.incoming.receive(now, &pending.to, query)
+            && let Some(reply) = self.incoming.receive(now, &pending.to, query)
         {
-            self.outgoing.complete(number, Err(QueryError::Busy));
+            let error = match reply {
+                Reply::Decline => QueryError::Unanswered,
+                Reply::Cached | Reply::Retry => QueryError::Busy,
+            };
+            self.outgoing.complete(number, Err(error));
         }
     }
 
@@ -51,7 +56,7 @@ impl<I: Identity> Queries<I> {
         };
         let number = query.number;
         if to.id.addr() != local {
-            return outbox.push(&to, Message::Response(number));
+            return outbox.push(&to, Message::Response(number, Reply::Cached));
         }
         let outcome = outcome(self.incoming.get(to.id.addr(), number));
         self.outgoing.complete(number, outcome);
@@ -73,6 +78,8 @@ impl<I: Identity> Queries<I> {
         let had_token = pending.to.echo != 0;
         pending.to.echo = from.echo;
         pending.is_rejected = *response == Response::Retry && had_token;
+        // A request for address validation says nothing about the query's number.
+        pending.is_silent &= *response == Response::Retry && !had_token;
         match response {
             Response::Done { .. } | Response::NoHandler => {
                 self.outgoing.complete(number, outcome(response))

@@ -3,15 +3,14 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
-use core::hash::Hasher as _;
 use core::time::Duration;
 
 use foca_core::{Identity, Instant};
-use siphasher::sip::SipHasher24;
 
 use crate::config::{OUTGOING_QUERIES_MAX, QUERY_TIME_MAX};
 use crate::error::QueryError;
 use crate::outbox::Peer;
+use crate::query::numbering::Numbering;
 use crate::wire::query::Query;
 
 /// Maximum number of queries sent per [`PACING_INTERVAL`]. The rest are delayed, so that the
@@ -36,6 +35,8 @@ pub(crate) struct PendingQuery<I> {
     /// Whether the peer is busy with other queries. This is inferred when its most recent response
     /// rejects the query although our address has been validated.
     pub(crate) is_rejected: bool,
+    /// Whether the query has been transmitted, and the peer has neither accepted nor rejected it.
+    pub(crate) is_silent: bool,
 }
 
 impl<I> PendingQuery<I> {
@@ -63,7 +64,7 @@ pub(crate) struct OutgoingQueries<I> {
     /// Queries that are held back until their destination shows whether it supports queries.
     pub(crate) held: BTreeSet<u32>,
     completed: VecDeque<(u32, Outcome)>,
-    next_number: u32,
+    pub(crate) numbering: Numbering,
     /// A lower bound on the time at which the next query must be transmitted or times out.
     next: Instant,
     /// Start of the latest pacing interval.
@@ -75,16 +76,11 @@ pub(crate) struct OutgoingQueries<I> {
 
 impl<I: Identity> OutgoingQueries<I> {
     pub(crate) fn new(seed: u64, generation: u64, now: Instant) -> Self {
-        // Peers drop query numbers that they have already seen from this address, so a restart
-        // needs new ones even if the seed is fixed. The hash also keeps the seed secret.
-        let mut start = SipHasher24::new_with_keys(seed, 4);
-        start.write(&generation.to_le_bytes());
-        start.write(&now.as_micros().to_le_bytes());
         Self {
             pending: BTreeMap::new(),
             held: BTreeSet::new(),
             completed: VecDeque::new(),
-            next_number: start.finish() as u32,
+            numbering: Numbering::new(seed, generation, now),
             next: Instant::MAX,
             interval_start: Instant::ZERO,
             interval_queries: 0,
@@ -108,8 +104,11 @@ impl<I: Identity> OutgoingQueries<I> {
         if self.pending.len() + self.completed.len() >= OUTGOING_QUERIES_MAX {
             return Err(QueryError::TooMany);
         }
-        let number = self.next_number;
-        self.next_number = number.wrapping_add(1);
+        let mut number = self.numbering.draw(now);
+        // A new sequence can run into an earlier one.
+        while self.pending.contains_key(&number) {
+            number = self.numbering.draw(now);
+        }
         let deadline = now + timeout.min(QUERY_TIME_MAX);
         let due = match to == local {
             true => deadline,
@@ -124,6 +123,7 @@ impl<I: Identity> OutgoingQueries<I> {
             due,
             backoff: BACKOFF_MIN,
             is_rejected: false,
+            is_silent: false,
         };
         self.pending.insert(number, pending);
         Ok(number)
@@ -167,6 +167,7 @@ impl<I: Identity> OutgoingQueries<I> {
                 timed_out.push((*number, error));
             } else if pending.due <= now {
                 self.repeated += u64::from(pending.backoff > BACKOFF_MIN);
+                pending.is_silent |= pending.backoff == BACKOFF_MIN;
                 pending.due = (now + pending.backoff).min(pending.deadline);
                 pending.backoff = (pending.backoff * 2).min(BACKOFF_MAX);
                 due.push(*number);
@@ -208,7 +209,11 @@ impl<I: Identity> OutgoingQueries<I> {
     /// Removes a query without reporting a result. Returns whether it was still pending.
     pub(crate) fn cancel(&mut self, number: u32) -> bool {
         self.held.remove(&number);
-        self.pending.remove(&number).is_some()
+        let pending = self.pending.remove(&number);
+        if pending.as_ref().is_some_and(|pending| pending.is_silent) {
+            self.numbering.on_silence();
+        }
+        pending.is_some()
     }
 
     pub(crate) fn pop(&mut self) -> Option<(u32, Outcome)> {

@@ -16,8 +16,8 @@ use alloc::vec::Vec;
 const SENDERS_MAX: usize = 16_384;
 
 /// Maximum number of query number sequences (replay windows) remembered per sender address. Each
-/// restart of the sender starts a new one, and the least recently used one is evicted.
-const WINDOWS_MAX: usize = 8;
+/// restart or stall of the sender starts a new one, and the least recently used one is evicted.
+const WINDOWS_MAX: usize = 64;
 
 /// Maximum number of ranges in which the query numbers seen from one sending process are stored.
 /// Beyond that the two oldest ranges are merged, so a delayed query numbered between them is
@@ -25,8 +25,10 @@ const WINDOWS_MAX: usize = 8;
 const RANGES_MAX: usize = 1_024;
 
 /// Maximum number of ranges in which the query numbers seen from all senders are stored. Beyond
-/// that, a sender's list is trimmed to [`RANGES_MIN`] ranges when it gains a number.
+/// that, a sender that gains a number is trimmed to [`WINDOWS_MIN`] windows, and the number's
+/// window to [`RANGES_MIN`] ranges.
 const TOTAL_RANGES_MAX: usize = 65_536;
+const WINDOWS_MIN: usize = 8;
 const RANGES_MIN: usize = 8;
 
 /// Maximum distance between query numbers of the same sending process. A number further than this
@@ -52,7 +54,7 @@ pub(crate) struct ReplayFilter<A> {
 #[derive(Default)]
 struct Sender {
     used: u64,
-    /// The query numbers seen, in one window for each start of the sending process, from least to
+    /// The query numbers seen, in one window for each sequence of the sender, from least to
     /// most recently used.
     windows: Vec<Window>,
 }
@@ -82,9 +84,9 @@ impl<A: Clone + Ord> ReplayFilter<A> {
     }
 
     pub(crate) fn insert(&mut self, addr: &A, number: u32) {
-        let ranges_max = match self.ranges < TOTAL_RANGES_MAX {
-            true => RANGES_MAX,
-            false => RANGES_MIN,
+        let (windows_max, ranges_max) = match self.ranges < TOTAL_RANGES_MAX {
+            true => (WINDOWS_MAX, RANGES_MAX),
+            false => (WINDOWS_MIN, RANGES_MIN),
         };
         let sender = self.senders.entry(addr.clone()).or_default();
         self.lru.remove(&sender.used);
@@ -100,7 +102,7 @@ impl<A: Clone + Ord> ReplayFilter<A> {
         };
         window.insert(number);
         window.trim(ranges_max);
-        if windows.len() == WINDOWS_MAX {
+        while windows.len() >= windows_max {
             windows.remove(0);
             self.evicted += 1;
         }
@@ -237,7 +239,7 @@ mod tests {
             (0..1_000).for_each(|n| filter.insert(&addr, 2 * n));
         }
         assert!(filter.ranges <= TOTAL_RANGES_MAX + 100 * RANGES_MIN);
-        (1..=WINDOWS_MAX as u32).for_each(|process| filter.insert(&0, process << 20));
+        (1..=WINDOWS_MIN as u32).for_each(|process| filter.insert(&0, process << 20));
         assert_eq!(filter.evicted, 1);
         (100..=SENDERS_MAX).for_each(|addr| filter.insert(&addr, 0));
         assert_eq!((filter.senders.len(), filter.evicted), (SENDERS_MAX, 2));

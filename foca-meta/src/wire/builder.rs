@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::outbox::{Message, Peer};
+use crate::outbox::{Message, Peer, Reply};
 use crate::patch::Patches;
 use crate::query::Queries;
 use crate::store::Store;
@@ -81,7 +81,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         let is_indivisible = |message: &Message| {
             matches!(
                 message,
-                Message::PaddedCheck(_) | Message::Query { .. } | Message::Response(_)
+                Message::PaddedCheck(_) | Message::Query { .. } | Message::Response(..)
             ) || matches!(message, Message::Send(want, _) if is_event(want.key))
         };
         while excess > 0 && messages.front().is_some_and(is_indivisible) {
@@ -123,8 +123,12 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
                 let pending = self.queries.outgoing.get(number)?;
                 writer.whole(|writer| pending.to_wire(number, millis).write(writer))
             }
-            Message::Response(number) => {
-                let response = self.queries.incoming.get(self.to.id.addr(), number);
+            Message::Response(number, reply) => {
+                let response = match reply {
+                    Reply::Cached => self.queries.incoming.get(self.to.id.addr(), number),
+                    Reply::Decline => &Response::NoHandler,
+                    Reply::Retry => &Response::Retry,
+                };
                 let retry = Response::<&[u8]>::Retry;
                 writer.whole(|writer| response.write(number, writer))
                     || is_first && writer.whole(|writer| retry.write(number, writer))

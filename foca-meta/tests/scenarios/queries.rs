@@ -9,8 +9,8 @@ use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Instant};
 use foca_core_support::{Id, cases};
 use foca_meta::{
-    MetaSettings, OUTGOING_QUERIES_MAX, QUERIES_PER_MEMBER_MAX, QUERY_BYTES_MAX, QueryError,
-    RESPONSE_BYTES_MAX,
+    MetaSettings, OUTGOING_QUERIES_MAX, PING_QUERY, QUERIES_PER_MEMBER_MAX, QUERY_BYTES_MAX,
+    QueryError, RESPONSE_BYTES_MAX,
 };
 use foca_sim_network::{Link, Network};
 use proptest::prelude::*;
@@ -467,4 +467,141 @@ fn query_overtaken_by_expired_ones_is_delivered_once() {
         query(&mut network, (1, 1), ("echo", b""), seconds(1)).expect("query accepted");
         network.with(&addr(1), |host, _| host.queries.pop());
     }
+}
+
+/// Reverts member 0 to its first query number, as restoring a snapshot does.
+fn revert(network: &mut Hosts) {
+    network.with(&addr(0), |host, _| {
+        host.meta = Host::new(0, 1, Instant::ZERO).meta;
+        host.responses.clear();
+    });
+}
+
+/// Sends a query from member 0 to member 1, and returns its number and result.
+fn round_trip(network: &mut Hosts, request: (&str, &[u8])) -> (u32, QueryResult) {
+    let number = query(network, (0, 1), request, seconds(2)).expect("query accepted");
+    network.run_for(seconds(3));
+    let (_, result) = response(network, 0, number).expect("query completed");
+    (number, result)
+}
+
+/// Rule: ASK-7
+#[test]
+fn reused_number_never_gets_the_response_to_another_query() {
+    let requests: [(&str, &[u8]); 3] = [("echo", b"new"), ("ohce", b"old"), ("ech", b"oold")];
+    // After the pause, only the number is remembered.
+    for pause in [seconds(0), seconds(620)] {
+        for request in requests {
+            let mut network = members(3, 10, Link::default());
+            let old = query(&mut network, (0, 1), ("echo", b"old"), seconds(600));
+            network.run_for(seconds(1) + pause);
+            revert(&mut network);
+            let (number, result) = round_trip(&mut network, request);
+            assert_eq!(Ok(number), old);
+            assert!(result.is_err(), "{request:?} after {pause:?}: {result:?}");
+            assert_eq!(queries(&network, 1), 1);
+        }
+    }
+}
+
+/// Rule: ASK-7
+#[test]
+fn slow_response_does_not_complete_a_query_with_a_reused_number() {
+    let mut network = members(3, 11, Link::default());
+    let recorded = record(&mut network, b"slow");
+    query(&mut network, (0, 1), ("slow", b"old"), seconds(60)).expect("query accepted");
+    network.run_for(seconds(1));
+    let duplicates = recorded.take();
+    revert(&mut network);
+    let number = query(&mut network, (0, 1), ("slow", b"new"), seconds(2)).expect("query accepted");
+    network.run_for(seconds(1));
+    for duplicate in &duplicates {
+        network.inject(&addr(1), duplicate);
+    }
+    respond_to_all(&mut network, 1, "slow", 0);
+    network.run_for(seconds(2));
+    let (_, result) = response(&network, 0, number).expect("query completed");
+    assert_eq!(result, Err(QueryError::NoAnswer));
+    assert_eq!(queries(&network, 1), 1);
+}
+
+/// Rule: ASK-8
+#[test]
+fn repeated_silence_starts_new_query_numbers() {
+    let mut network = members(3, 12, Link::default());
+    for _ in 0..10 {
+        assert_eq!(
+            round_trip(&mut network, ("echo", b"old")).1,
+            Ok(b"old".into())
+        );
+    }
+    revert(&mut network);
+    let results = [(); 4].map(|()| round_trip(&mut network, ("echo", b"new")).1.is_ok());
+    assert_eq!(results, [false, false, true, true]);
+}
+
+/// Rule: ASK-8
+#[test]
+fn slow_handler_keeps_query_numbers_and_lasting_silence_rarely_changes_them() {
+    let mut network = members(3, 13, Link::default());
+    let starts = |network: &mut Hosts| {
+        let numbers = [(); 30].map(|()| round_trip(network, ("slow", b"")).0);
+        let pairs = numbers.windows(2);
+        pairs
+            .filter(|pair| pair[1] != pair[0].wrapping_add(1))
+            .count()
+    };
+    assert_eq!(starts(&mut network), 0);
+    network.partition(|from, to| (*from, *to) == (addr(0), addr(1)));
+    assert_eq!(starts(&mut network), 2);
+}
+
+/// Rule: ASK-8
+#[test]
+fn new_query_numbers_keep_delivery_at_most_once() {
+    let mut network = members(3, 14, Link::default());
+    let recorded = record(&mut network, b"slow");
+    let open = query(&mut network, (0, 1), ("slow", b"x"), seconds(20)).expect("query accepted");
+    for round in 0..50 {
+        network.with(&addr(0), |host, now| {
+            let meta = host.meta.as_mut().expect("has metadata");
+            meta.restart_query_numbers(now, 0);
+        });
+        assert_eq!(round_trip(&mut network, ("echo", b"y")).1, Ok(b"y".into()));
+        if round == 3 {
+            respond_to_all(&mut network, 1, "slow", 0);
+        }
+    }
+    for duplicate in recorded.take() {
+        network.inject(&addr(1), &duplicate);
+    }
+    network.run_for(seconds(1));
+    let (_, result) = response(&network, 0, open).expect("query completed");
+    assert_eq!((result, queries(&network, 1)), (Ok(b"x".into()), 51));
+}
+
+/// Rule: ASK-6
+#[test]
+fn pings_and_queries_do_not_crowd_each_other_out() {
+    let mut network = members(3, 15, Link::default());
+    let ping = (PING_QUERY, &[][..]);
+    assert_eq!(
+        round_trip(&mut network, ping).1,
+        Err(QueryError::Unanswered)
+    );
+    for _ in 0..5_000 {
+        query(&mut network, (0, 1), ping, seconds(60)).expect("query accepted");
+    }
+    network.run_for(seconds(5));
+    assert_eq!(round_trip(&mut network, ("echo", b"x")).1, Ok(b"x".into()));
+    for _ in 0..QUERIES_PER_MEMBER_MAX {
+        query(&mut network, (0, 1), ("slow", b""), seconds(60)).expect("query accepted");
+    }
+    assert_eq!(
+        round_trip(&mut network, ping).1,
+        Err(QueryError::Unanswered)
+    );
+    let own = query(&mut network, (0, 0), ping, seconds(1)).expect("query accepted");
+    let (_, result) = response(&network, 0, own).expect("query completed");
+    assert_eq!(result, Err(QueryError::Unanswered));
 }

@@ -10,6 +10,7 @@ use foca_meta::{
 };
 use serde::Serialize;
 
+use crate::config::stall_min;
 use crate::metadata::codec::{Encoded, ValueDecoder};
 use crate::metadata::tags::LocalMetadata;
 use crate::node::Node;
@@ -165,6 +166,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Reports time that the machine spent suspended, for clocks that do not count it.
     pub fn handle_suspension(&mut self, suspended: Duration) {
+        self.rollback.on_pause(suspended);
         if let Some(meta) = &mut self.extension.meta {
             meta.handle_suspension(suspended);
         }
@@ -219,10 +221,15 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         query: (&str, &[u8]),
         timeout: Duration,
     ) -> Result<u32, QueryError> {
+        self.advance(now);
+        let stall = (2 * self.config().probe_period).max(stall_min(self.config()));
         let meta = self
             .extension
             .enable(now, &mut self.foca)
             .ok_or(QueryError::NeedsNative)?;
+        if let Some(entropy) = self.rollback.check(now, stall) {
+            meta.restart_query_numbers(now, entropy);
+        }
         meta.query(now, member, query, timeout, &mut self.foca)
     }
 

@@ -8,9 +8,11 @@ mod metadata;
 pub(crate) mod name_conflict;
 pub(crate) mod probe_failures;
 mod reject_log;
+mod rollback;
 mod seeds;
 
 use std::fmt;
+use std::time::SystemTime;
 
 use foca_codec::{KeyUse, SealingKey};
 use foca_core::{
@@ -25,6 +27,7 @@ use crate::join::state::Join;
 use crate::node::diagnostics::Diagnostics;
 use crate::node::extension::{Extension, with_extensions};
 use crate::node::leave::{Leave, Stage};
+use crate::node::rollback::RollbackDetector;
 use crate::start_error::StartError;
 use crate::{Address as _, Addressable, Endpoint, NodeConfig, Secret};
 
@@ -40,6 +43,7 @@ pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     joining: Join<I, C, B>,
     pub(crate) leaving: Leave<Endpoint<I>>,
     diagnostics: Diagnostics<I>,
+    rollback: RollbackDetector,
     encryption: Encryption,
     /// The latest known time.
     now: Instant,
@@ -68,6 +72,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         config.warn();
         let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
         let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
+        let wall_clock = config.random_seed.is_none().then_some(SystemTime::now as _);
         let mut joining = config.take_join(now, random_seed);
         joining.address_watch.next_check = config.address_probe.is_some().then_some(now);
         let (envelope, encryption) = config.envelope_config.build(now)?;
@@ -91,6 +96,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             joining,
             leaving: Leave::new(),
             diagnostics: Diagnostics::new(now),
+            rollback: RollbackDetector::new(now, wall_clock),
             encryption,
             now,
             transport_bytes_max: config.transport_bytes_max,
@@ -187,7 +193,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if let Some(meta) = &mut self.extension.meta {
             meta.handle_timeout(now, &mut self.foca);
         }
-        self.now = now;
+        self.advance(now);
         self.joining
             .handle_timeout(now, &mut self.foca, self.extension.meta.as_deref_mut());
         self.diagnostics
@@ -412,12 +418,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Records the time, and passes the node's status on to the join state.
     fn sync_status(&mut self, now: Instant) {
-        self.now = now;
+        self.advance(now);
         self.joining.sync_status(now, &mut self.foca);
     }
 
     /// Advances the known time, which never goes backwards, and returns it.
     pub(crate) fn advance(&mut self, now: Instant) -> Instant {
+        self.rollback.on_pause(now.duration_since(self.now));
         self.now = self.now.max(now);
         self.now
     }

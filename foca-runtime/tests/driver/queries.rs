@@ -3,8 +3,10 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use foca_runtime::QueryError;
+use foca_runtime::io::Instant;
 use foca_runtime::limits::RESPONSE_BYTES_MAX;
+use foca_runtime::protocol::Node;
+use foca_runtime::{NodeConfig, NodeId, PostcardCodec, QueryError};
 
 use crate::sim::{Member, Net};
 use crate::termination::now_or_never;
@@ -121,4 +123,38 @@ fn queries_fail_when_either_node_stops() {
     assert_eq!(now_or_never(own), Some(Err(QueryError::Stopped)));
     let late = node.query(&me, "ping", b"", SECOND);
     assert_eq!(now_or_never(late), Some(Err(QueryError::Stopped)));
+}
+
+/// A process that is restored from a snapshot sees a stall, and must not repeat query numbers.
+/// Rule: ASK-8
+#[test]
+fn stall_starts_new_query_numbers_once() {
+    let id = NodeId::new(Net::addr(0), 1);
+    let config = NodeConfig::new(id, PostcardCodec).random_seed(1);
+    let mut now = Instant::ZERO;
+    let mut node = Node::new(config, now).expect("a valid configuration");
+    let mut previous = 0_u32;
+    let mut is_next = |node: &mut Node<_, _>, now| {
+        let number = node
+            .query(now, &id, ("load", b""), SECOND)
+            .expect("accepted");
+        std::mem::replace(&mut previous, number).wrapping_add(1) == number
+    };
+    is_next(&mut node, now);
+    for _ in 0..10 {
+        now = now + SECOND;
+        node.handle_timeout(now);
+    }
+    assert!(is_next(&mut node, now));
+    // The application runs before the node's timers, and then after them.
+    now = now + 5 * SECOND;
+    assert!(!is_next(&mut node, now));
+    node.handle_timeout(now);
+    assert!(is_next(&mut node, now));
+    now = now + 5 * SECOND;
+    node.handle_timeout(now);
+    assert!(!is_next(&mut node, now));
+    node.handle_suspension(5 * SECOND);
+    assert!(!is_next(&mut node, now));
+    assert!(is_next(&mut node, now));
 }
