@@ -24,6 +24,14 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.draw_extended()
     }
 
+    /// Returns the next alive member on the ring of address hashes for which `fits` holds, after
+    /// skipping `skipped` such members. All members share this ring, and each probes the two that
+    /// follow it. The search is bounded, and finds nothing if anti-entropy is disabled.
+    pub fn ring_successor(&self, skipped: usize, fits: impl Fn(&I) -> bool) -> Option<&I> {
+        let slot = self.machine.members.ring_successor(skipped, fits)?;
+        Some(&self.machine.members[slot].member.id)
+    }
+
     /// Records that an active member supports extensions, as reported by a third party.
     pub fn note_extended(&mut self, id: &I) {
         self.machine.note_extended(id);

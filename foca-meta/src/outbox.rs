@@ -30,6 +30,9 @@ pub(crate) enum Message {
     PaddedCheck(Key),
     /// Gossip that announces a recently learned metadata version or event.
     Announce(Key),
+    /// The latest change of a metadata value, if it is small. It precedes the announcement, and
+    /// saves the receiver the round trip of a pull.
+    Change(Key),
     /// The stored version of a metadata value or event, sent during anti-entropy.
     Have(Key),
     /// A request for a metadata value or event.

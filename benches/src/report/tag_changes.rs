@@ -7,16 +7,14 @@ use super::metadata_propagation::seconds;
 use super::table::{Table, digits, judge, thousands};
 use crate::tag_changes::{Cost, Workload, ours};
 
-/// Members, tags of each, changes a second, and the target for IP bytes per member and second.
-const ROWS: [(usize, u64, usize, Option<u64>); 4] = [
-    (3, 500, 3, Some(1_900)),
-    (10, 100, 10, Some(4_500)),
-    (100, 3, 100, Some(25_000)),
-    (1_000, 3, 10, None),
+/// Members, tags of each, changes a second, and the targets for IP bytes per member and second and
+/// for the longest time until a peer has a change, in seconds.
+const ROWS: [(usize, u64, usize, u64, u64); 4] = [
+    (3, 500, 3, 1_900, 2),
+    (10, 100, 10, 4_500, 2),
+    (100, 3, 100, 25_000, 2),
+    (1_000, 3, 10, 5_750, 3),
 ];
-
-/// Target for the longest time until a peer has a change, in the rows with a target for bytes.
-const GOAL_WORST: Duration = Duration::from_secs(2);
 
 pub(super) fn section(effort: Effort) -> String {
     let rows = match effort {
@@ -34,23 +32,20 @@ pub(super) fn section(effort: Effort) -> String {
         "goal",
         "",
     ]);
-    for &(members, tags, changes_per_second, goal) in rows {
+    for &(members, tags, changes_per_second, bytes, worst_seconds) in rows {
         let workload = Workload {
             members,
             tags,
             changes_per_second,
         };
         let cost = ours(workload);
-        let goals = goal.into_iter().flat_map(|bytes| {
-            let is_fresh = cost.worst.is_some_and(|worst| worst <= GOAL_WORST);
-            [
-                (
-                    thousands(bytes),
-                    Some(cost.bytes_per_second <= bytes as f64),
-                ),
-                ("2 s".to_owned(), Some(is_fresh)),
-            ]
-        });
+        let is_cheap = cost.bytes_per_second <= bytes as f64;
+        let worst_max = Duration::from_secs(worst_seconds);
+        let is_fresh = cost.worst.is_some_and(|worst| worst <= worst_max);
+        let goals = [
+            (thousands(bytes), Some(is_cheap)),
+            (format!("{worst_seconds} s"), Some(is_fresh)),
+        ];
         table.row(cells(workload, "ours", cost, judge(goals)));
         #[cfg(feature = "peers")]
         {

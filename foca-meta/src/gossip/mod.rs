@@ -1,6 +1,6 @@
 //! Replication of metadata values and user events, together called items.
 //!
-//! A node announces new versions to a few random peers (`push`), which request the items that they
+//! A node announces new versions to a few peers (`push`), which request the items that they
 //! lack (`pull`). Periodic anti-entropy rounds repair whatever gossip missed.
 
 pub(crate) mod anti_entropy;
@@ -8,6 +8,7 @@ mod pull;
 mod push;
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use foca_base::random::Random;
@@ -190,9 +191,10 @@ impl<I: Identity> Replica<I> {
             }
         }
         if self.gossip.due <= now {
-            let targets = self.gossip.draw_targets(self.local_key, store, foca);
+            let targets = self.gossip.draw_targets(store, foca).into_iter();
+            let targets = Vec::from_iter(targets.map(|id| to_peer(id, store, foca.codec())));
             if !targets.is_empty() {
-                if self.gossip.run_round(now, targets, store, random, outbox) {
+                if self.gossip.run_round(now, &targets, store, random, outbox) {
                     // No later change is about to repair what gossip has missed.
                     self.anti_entropy.expedite(now);
                 }
@@ -216,7 +218,8 @@ impl<I: Identity> Replica<I> {
         let timeout = PULL_TIMEOUT_MIN.max(foca.config().probe_rtt / 4);
         while let Some(request) = self.pulls.next_request(now, timeout) {
             let (key, offset) = (request.key, request.offset);
-            let Some(to) = request.to.or_else(|| self.draw_peer(foca)) else {
+            let draw_peer = || Some(to_peer(foca.draw_extended()?, &self.store, foca.codec()));
+            let Some(to) = request.to.or_else(draw_peer) else {
                 self.pulls.postpone(key, now + timeout);
                 continue;
             };
@@ -225,18 +228,6 @@ impl<I: Identity> Replica<I> {
             let base = base.unwrap_or(0);
             outbox.push(&to, Message::Want(Want { key, offset, base }));
         }
-    }
-
-    fn draw_peer<C: Codec<I>, B: Broadcasts<I>>(
-        &self,
-        foca: &mut Foca<I, C, B>,
-    ) -> Option<Peer<I>> {
-        let mut peer = Peer::unsolicited(foca.draw_extended()?);
-        let key = self.store.hashes.member_key(foca.codec(), peer.id.addr());
-        let value = self.store.get(key);
-        peer.supports_patches =
-            value.is_some_and(|item| item.supports_patches && item.owner == peer.id);
-        Some(peer)
     }
 
     pub(crate) fn due(&self) -> Instant {
@@ -251,5 +242,14 @@ impl<I: Identity> Replica<I> {
         self.gossip.due = Instant::MAX;
         self.anti_entropy.due = Instant::MAX;
         self.pulls.clear();
+    }
+}
+
+/// Returns the destination of an unsolicited message to a member.
+fn to_peer<I: Identity>(id: I, store: &Store<I>, codec: &impl Codec<I>) -> Peer<I> {
+    let value = store.get(store.hashes.member_key(codec, id.addr()));
+    Peer {
+        supports_patches: value.is_some_and(|item| item.supports_patches && item.owner == id),
+        ..Peer::unsolicited(id)
     }
 }

@@ -1,4 +1,7 @@
-//! Gossip rounds, which announce new metadata versions and events to random peers.
+//! Gossip rounds, which announce new metadata versions and events to a few peers.
+//!
+//! Random peers make an item spread quickly, but always miss some member of a large cluster. So one
+//! peer of each round is a successor on the ring that all members share.
 //!
 //! Rounds are limited to one per interval on average, with a short burst. In a quiet cluster a new
 //! item is therefore forwarded at once, so that each hop takes a few network delays. In a busy
@@ -10,11 +13,10 @@ use core::mem::take;
 use core::time::Duration;
 
 use foca_base::random::Random;
-use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
 use crate::outbox::{Message, Outbox, Peer};
-use crate::store::key::{Key, is_event, position};
+use crate::store::key::Key;
 use crate::store::{GOSSIP_ROUNDS, Store};
 
 /// Peers contacted per gossip round.
@@ -37,8 +39,9 @@ pub(crate) struct Gossip {
     interval: Duration,
     /// The time at which the rounds so far would have ended, had each taken one full interval.
     busy_until: Instant,
-    /// Whether the next round forwards a new item without delay.
-    is_immediate: bool,
+    /// Which successor the next round goes to. They take turns, so that each member gets an item
+    /// from several predecessors, of which some may have failed.
+    successor: u8,
     /// Whether a round had many items since the queue was last empty.
     is_burst: bool,
 }
@@ -50,7 +53,7 @@ impl Gossip {
             due: Instant::MAX,
             interval: INTERVAL_DEFAULT,
             busy_until: Instant::ZERO,
-            is_immediate: false,
+            successor: 0,
             is_burst: false,
         }
     }
@@ -87,7 +90,10 @@ impl Gossip {
     fn expedite(&mut self, now: Instant) {
         let ahead = self.busy_until.duration_since(now);
         let delay = ahead.saturating_sub(self.interval);
-        self.is_immediate |= delay.is_zero() && self.due > now;
+        if delay.is_zero() && self.due > now {
+            // If all members choose the same one, their first rounds cover the ring.
+            self.successor = 0;
+        }
         self.due = self.due.min(now + delay);
     }
 
@@ -105,18 +111,13 @@ impl Gossip {
     /// Chooses the peers of the round that is due. Without any, gossip stops until it is resumed.
     pub(super) fn draw_targets<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
-        local_key: Key,
         store: &Store<I>,
         foca: &mut Foca<I, C, B>,
     ) -> Vec<I> {
         self.due = Instant::MAX;
-        let mut targets: Vec<I> = Vec::new();
-        if take(&mut self.is_immediate) {
-            // Forwarding to random peers alone misses one member in seventeen, which would have to
-            // wait for a later round. Every member with a value is another one's successor.
-            let is_supported = |id: &&I| foca.is_extended(id) != Some(false);
-            targets.extend(successor(local_key, store).filter(is_supported).cloned());
-        }
+        let successor = foca.ring_successor(self.successor.into(), |id| is_relay(id, store, foca));
+        self.successor = (self.successor + 1) % GOSSIP_ROUNDS;
+        let mut targets = Vec::from_iter(successor.cloned());
         for _ in targets.len()..FANOUT {
             targets.extend(foca.draw_extended().filter(|id| !targets.contains(id)));
         }
@@ -128,24 +129,30 @@ impl Gossip {
     pub(super) fn run_round<I: Identity>(
         &mut self,
         now: Instant,
-        targets: Vec<I>,
+        targets: &[Peer<I>],
         store: &mut Store<I>,
         random: &mut Random,
         outbox: &mut Outbox<I>,
     ) -> bool {
         let mut keys: Vec<Key> = Vec::new();
         keys.extend(self.queue.drain(..self.len().min(ITEMS_PER_ROUND)));
+        let mut new_keys = Vec::new();
         keys.retain(|key| {
             let Some(item) = store.get_mut(*key).filter(|item| item.rounds_left > 0) else {
                 return false;
             };
+            new_keys.extend((item.rounds_left == GOSSIP_ROUNDS).then_some(*key));
             item.rounds_left -= 1;
             self.queue.extend((item.rounds_left > 0).then_some(*key));
             true
         });
-        for to in targets.into_iter().map(Peer::unsolicited) {
+        for to in targets {
+            // Several new items share one pull, which is cheaper than a copy of each for every peer.
+            if let [key] = new_keys[..] {
+                outbox.push(to, Message::Change(key));
+            }
             for key in &keys {
-                outbox.push(&to, Message::Announce(*key));
+                outbox.push(to, Message::Announce(*key));
             }
         }
         // All members get the first item at nearly the same time. The jitter keeps their later
@@ -159,21 +166,17 @@ impl Gossip {
     }
 }
 
-/// Returns this node's successor: the member whose metadata key follows ours in key order, wrapping
-/// around.
-///
-/// Members whose metadata is about to be announced for the first time are skipped, because they
-/// already have that metadata, and a member that has just joined does not know its own successor.
-fn successor<I>(local_key: Key, store: &Store<I>) -> Option<&I> {
-    let from_ours = Range {
-        first: position(local_key),
-        last: u32::MAX,
+/// Returns whether a member can be relied on to pass items along the ring.
+fn is_relay<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
+    id: &I,
+    store: &Store<I>,
+    foca: &Foca<I, C, B>,
+) -> bool {
+    let is_extended = foca.is_extended(id);
+    let Some(value) = store.get(store.hashes.member_key(foca.codec(), id.addr())) else {
+        return is_extended == Some(true);
     };
-    store
-        .list(from_ours)
-        .filter(|(key, _)| *key > local_key)
-        .chain(store.list(Range::ALL))
-        .filter(|(key, _)| !is_event(*key) && *key != local_key)
-        .find(|(_, item)| item.rounds_left < GOSSIP_ROUNDS)
-        .map(|(_, item)| &item.owner)
+    // A member that has just joined does not know its own successor.
+    let is_joining = value.version == 1 && value.rounds_left == GOSSIP_ROUNDS;
+    is_extended != Some(false) && !is_joining
 }

@@ -19,8 +19,7 @@ use foca_base::range_sums::Range;
 /// The hash space is split into `2^BUCKET_BITS` equal ranges, whose digests are cached.
 const BUCKET_BITS: u32 = 8;
 
-/// Number of gossip rounds in which a new metadata value or event is announced. About one member in
-/// a few thousand misses all of these rounds and catches up through anti-entropy.
+/// Number of gossip rounds in which a new metadata value or event is announced.
 pub(crate) const GOSSIP_ROUNDS: u8 = 3;
 
 /// A replicated item: one member's metadata, or one user event.

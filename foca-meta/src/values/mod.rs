@@ -204,7 +204,8 @@ impl<I: Identity> Values<I> {
         // A late or duplicated response must not disturb the pull of a later version.
         let is_repeat = |known: &&Item<I>| known.owner == owner && known.version >= version;
         let known = store.any(key).filter(is_repeat);
-        if known.is_some_and(|known| pulls.awaits_later(key, known.version)) {
+        let is_late = known.is_some_and(|known| pulls.awaits_later(key, known.version));
+        if is_late || is_useless_patch(&fragment, store.any(key)) {
             return;
         }
         let is_stale = store.any(key).is_some_and(|known| {
@@ -219,12 +220,11 @@ impl<I: Identity> Values<I> {
         if !replica.admit(key, fragment.total) {
             return;
         }
-        let pulls = &mut replica.pulls;
         foca.note_extended(&owner);
-        let Some(content) = pulls.assemble(key, from, fragment) else {
+        let Some(content) = replica.pulls.assemble(key, from, fragment) else {
             return;
         };
-        let pull = pulls.remove(key);
+        let pull = replica.pulls.remove(key);
         let is_gossip = pull.as_ref().is_none_or(|pull| pull.is_gossip);
         let sent = content.bytes.len();
         let Some(mut item) = replica.decode(key, content, from, is_gossip) else {
@@ -255,4 +255,15 @@ impl<I: Identity> Values<I> {
             foca.merge(now, [Member::alive(owner)]);
         }
     }
+}
+
+/// Returns whether a fragment is part of a patch whose result is already stored, or whose base is
+/// not. Gossip sends patches without knowing what the receiver has.
+fn is_useless_patch<I: Identity>(fragment: &Fragment<'_, I>, stored: Option<&Item<I>>) -> bool {
+    let Some(base @ 1..) = fragment.base else {
+        return false;
+    };
+    stored.is_none_or(|stored| {
+        stored.owner == fragment.owner && !(base..fragment.version).contains(&stored.version)
+    })
 }

@@ -23,6 +23,10 @@ use foca_base::range_sums::Range;
 /// with more is described by the digests of its subranges.
 const LISTED_MAX: usize = 32;
 
+/// Maximum length of a patch or value that is gossiped along with its version. Three copies of this
+/// cost about as much as the two datagrams of a pull.
+const CHANGE_BYTES_MAX: usize = 64;
+
 /// Encodes queued messages into a datagram, looking up the metadata, events and queries that they
 /// refer to.
 pub(crate) struct DatagramBuilder<'a, I: Identity, C> {
@@ -115,6 +119,11 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
                 let is_gossip = matches!(message, Message::Announce(_));
                 writer.whole(|writer| write_version(writer, version, is_gossip))
             }
+            Message::Change(key) => {
+                // It is optional, because the announcement follows.
+                writer.whole(|writer| self.write_change(key, writer));
+                true
+            }
             Message::Want(want) => writer.whole(|writer| write_want(writer, want)),
             Message::Send(want, datagrams) => {
                 return self.write_item(want, datagrams, is_first, writer);
@@ -168,6 +177,26 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
             }
         }
         false
+    }
+
+    /// Writes the latest change of a metadata value, if it is small and the peer supports patches.
+    fn write_change(&self, key: Key, writer: &mut Writer<'_>) -> Option<()> {
+        let item = self.store.get(key)?;
+        let is_change = !is_event(key) && item.version > 1;
+        // Up to 0.1.2, a patch that does not apply restarts a transfer of several datagrams, which
+        // frequent changes would never let finish.
+        let is_unfragmented = item.bytes.len() <= writer.room() * 3 / 4;
+        if !(is_change && is_unfragmented && self.to.supports_patches) {
+            return None;
+        }
+        let content = self.patches.content(key, item, Some(item.version - 1));
+        let len = content.bytes.len();
+        if len > CHANGE_BYTES_MAX {
+            return None;
+        }
+        let mut offset = 0;
+        write_value(writer, self.codec, &content, &mut offset)?;
+        (offset == len).then_some(())
     }
 
     /// Writes a metadata value, patch or event. One that fits into a single datagram is never

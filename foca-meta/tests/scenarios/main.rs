@@ -11,5 +11,6 @@ mod limits;
 mod patches;
 mod queries;
 mod rate_limit;
+mod staleness;
 mod support;
 mod user_events;

@@ -112,6 +112,21 @@ fn patch_with_a_wrong_result_is_replaced_by_the_whole_value() {
     assert_eq!(host.changed.len(), 1);
 }
 
+/// Rule: META-14
+#[test]
+fn gossiped_patch_for_a_missed_version_is_ignored() {
+    let mut network = converged(2, 400);
+    network.cut(&[addr(0)], &[addr(1)]);
+    set(&mut network, 0, &value(400, 1));
+    network.run_for(seconds(1));
+    network.heal();
+    set(&mut network, 0, &value(400, 2));
+    network.run_for(millis(20));
+    assert!(all_see(&network, 0, Some(&value(400, 2))));
+    assert_eq!(total(&network, |stats| stats.patches_rejected), 0);
+    assert_eq!(total(&network, |stats| stats.patches_applied), 1);
+}
+
 /// Rule: META-10
 #[test]
 fn value_that_changes_faster_than_it_is_fetched_arrives() {
