@@ -9,6 +9,7 @@ use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
 
 pub(crate) static FILE_WRITES_DELAYED: Counter = Counter::new();
 pub(crate) static JOINS_REFUSED: Counter = Counter::new();
+pub(crate) static LOG_LINES_DROPPED: Counter = Counter::new();
 pub(crate) static SRV_TARGETS_SKIPPED: Counter = Counter::new();
 
 /// Renders the counters in the Prometheus text format.
@@ -24,6 +25,11 @@ pub(crate) fn render() -> String {
             &JOINS_REFUSED,
             "foca_join_commands_refused_total",
             "Join commands refused because they would exceed the limit on seeds.",
+        ),
+        (
+            &LOG_LINES_DROPPED,
+            "foca_log_lines_dropped_total",
+            "Log lines dropped because stderr was too slow.",
         ),
         (
             &SRV_TARGETS_SKIPPED,

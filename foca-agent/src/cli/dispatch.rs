@@ -15,7 +15,9 @@ use crate::commands::keys::keys;
 use crate::commands::man::man;
 use crate::commands::run::run_with_options;
 use crate::keyring::source::new_secret;
-use crate::logging::{is_journal, log_as, log_if_asked, log_warnings, print_error};
+use crate::logging::{
+    self, is_journal, log_if_asked, log_through_queue, log_warnings, print_error,
+};
 use crate::{Failure, demo};
 
 /// How long an idle thread stays in tokio's blocking pool. It must be shorter than the interval of
@@ -37,13 +39,15 @@ pub fn program() -> ExitCode {
         }
         Err(error) => error.exit(),
     };
-    match execute(arguments.action) {
+    let code = match execute(arguments.action) {
         Ok(()) | Err(Failure::Unread) => ExitCode::SUCCESS,
         Err(failure) => {
             print_error(format_args!("error: {failure}"));
             ExitCode::from(failure.exit_code())
         }
-    }
+    };
+    logging::flush();
+    code
 }
 
 fn execute(action: Action) -> Result<(), Failure> {
@@ -53,7 +57,7 @@ fn execute(action: Action) -> Result<(), Failure> {
             block_on(Builder::new_current_thread(), check(&options))
         }
         Action::Run(options) => {
-            log_as(options.log);
+            log_through_queue(options.log);
             block_on(Builder::new_current_thread(), async {
                 #[cfg(target_os = "linux")]
                 crate::daemon::tasks::spawn(crate::handlers::reap_orphans());

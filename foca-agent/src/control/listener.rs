@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -52,15 +53,15 @@ impl foca_http::Listener for Listener {
                 return accepted.map(|(stream, _)| stream);
             }
             if !state.socket.is_linked() {
-                state.restore();
+                state.restore().await;
             }
         }
     }
 }
 
 impl State {
-    fn restore(&mut self) {
-        let outcome = self.rebind();
+    async fn restore(&mut self) {
+        let outcome = self.rebind().await;
         let path = self.socket.path().display();
         match &outcome {
             Ok(()) => info!("restored the control socket {path}, which had been removed"),
@@ -73,11 +74,17 @@ impl State {
         self.is_failing = outcome.is_err();
     }
 
-    fn rebind(&mut self) -> io::Result<()> {
-        if let Some(directory) = &self.directory {
-            directory.create()?;
-        }
-        let socket = Socket::bind(self.socket.path())?;
+    async fn rebind(&mut self) -> io::Result<()> {
+        let directory = self.directory.clone();
+        let path = self.socket.path().to_owned();
+        let bind = move || {
+            if let Some(directory) = directory {
+                directory.create()?;
+            }
+            Socket::bind(&path)
+        };
+        // A stalled disk must not block the thread that drives the node.
+        let socket = spawn_blocking(bind).await??;
         self.listener = socket.listener()?;
         self.socket = socket;
         Ok(())
@@ -116,5 +123,36 @@ mod tests {
         drop(listener);
         assert!(!path.exists());
         fs::remove_dir_all(&runtime_directory).expect("cleanup");
+    }
+
+    #[test]
+    fn file_is_restored_off_the_thread_that_drives_the_node() {
+        let path = env::temp_dir().join(format!("foca-off-thread-{}", process::id()));
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .start_paused(true)
+            .max_blocking_threads(1)
+            .build();
+        runtime.expect("a runtime").block_on(async {
+            let listener = Listener::new(Socket::bind(&path).expect("a socket"), None);
+            let listener = listener.expect("a listener");
+            fs::remove_file(&path).expect("it exists");
+            // Occupy the only blocking thread, as a stalled disk would.
+            let (resume, stall) = std::sync::mpsc::channel::<()>();
+            spawn_blocking(move || stall.recv());
+            let check = async {
+                tokio::time::advance(2 * CHECK_INTERVAL).await;
+                tokio::task::yield_now().await;
+                assert!(!path.exists());
+                drop(resume);
+                tokio::time::sleep(2 * CHECK_INTERVAL).await;
+                assert!(path.exists());
+            };
+            tokio::select! {
+                biased;
+                accepted = listener.accept() => panic!("{accepted:?}"),
+                () = check => {}
+            }
+        });
     }
 }

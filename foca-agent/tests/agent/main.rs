@@ -41,6 +41,8 @@ mod shutdown;
 mod socket_directory;
 #[cfg(target_os = "linux")]
 mod srv;
+#[cfg(target_os = "linux")]
+mod stalled_log;
 mod state_file;
 #[cfg(target_os = "linux")]
 mod systemd;

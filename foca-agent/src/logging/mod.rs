@@ -1,7 +1,13 @@
 //! Logging to stderr, filtered by `RUST_LOG`.
 
+mod queue;
+
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt::{Display, Result as FmtResult};
-use std::io::{self, BufWriter, IsTerminal as _, Stderr, Write as _};
+use std::io::{self, IsTerminal as _, Write};
+use std::sync::{LazyLock, OnceLock};
+use std::time::Duration;
+use std::{mem, panic, thread};
 
 use tracing::level_filters::LevelFilter;
 use tracing::{Level, Metadata, warn};
@@ -14,20 +20,48 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, fmt};
 
 use crate::cli::args::LogFormat;
+use crate::logging::queue::LogQueue;
+use crate::metrics::LOG_LINES_DROPPED;
 use crate::util::time::{now, time_of_day};
 
 /// The log targets of this project.
 const TARGETS: [&str; 3] = ["foca_agent", "foca_core", "foca_runtime"];
 
+/// How long the agent waits for stderr to take the queued lines, before an exit and after a panic.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The queue in front of stderr. Without one, lines are written synchronously.
+static QUEUE: OnceLock<LogQueue> = OnceLock::new();
+
 /// Installs a global subscriber that logs to stderr, filtered by `RUST_LOG`. The level is `info` if
 /// the variable is unset or invalid.
 pub fn log_to_stderr() {
-    log_as(LogFormat::Text);
+    install(LogFormat::Text, "");
 }
 
-/// Like [`log_to_stderr`], with a choice of format.
-pub(crate) fn log_as(format: LogFormat) {
+/// Like [`log_to_stderr`], but never waits for stderr, so that a stalled disk or a full pipe cannot
+/// stall the node. Call [`flush`] before the process exits.
+pub(crate) fn log_through_queue(format: LogFormat) {
+    QUEUE.get_or_init(|| LogQueue::new(write_to_stderr, &LOG_LINES_DROPPED));
+    // The default hook would overtake the queued lines, and wait for stderr without a timeout.
+    panic::set_hook(Box::new(|panic| {
+        let thread = thread::current();
+        let name = thread.name().unwrap_or("<unnamed>");
+        print_error(format_args!("thread '{name}' {panic}"));
+        let backtrace = Backtrace::capture();
+        if backtrace.status() == BacktraceStatus::Captured {
+            print_error(backtrace);
+        }
+        flush();
+    }));
     install(format, "");
+}
+
+/// Waits until the queued lines are written, for at most [`FLUSH_TIMEOUT`].
+pub(crate) fn flush() {
+    if let Some(queue) = QUEUE.get() {
+        queue.flush(FLUSH_TIMEOUT);
+    }
 }
 
 /// Installs a logger for commands that print their result. It logs only warnings and errors, unless
@@ -79,7 +113,7 @@ fn install(format: LogFormat, default: &str) {
 
 /// Writes a fatal error to stderr. If that is closed, the exit code still reports the failure.
 pub(crate) fn print_error(message: impl Display) {
-    let _ = writeln!(start_line(Level::ERROR), "{message}");
+    let _ = writeln!(Line::new(Level::ERROR), "{message}");
 }
 
 /// Returns whether stderr leads to the systemd journal. `JOURNAL_STREAM` alone does not tell,
@@ -97,32 +131,60 @@ pub(crate) const fn is_journal() -> bool {
     false
 }
 
-/// Returns a writer for one line on stderr, which starts with its syslog priority in the journal.
-/// It is buffered, because handlers write to the same stream.
-fn start_line(level: Level) -> BufWriter<Stderr> {
-    let mut line = BufWriter::new(io::stderr());
-    if is_journal() {
-        let _ = line.write_all(match level {
-            Level::ERROR => b"<3>",
-            Level::WARN => b"<4>",
-            Level::INFO => b"<6>",
-            _ => b"<7>",
-        });
+/// One line for stderr. It is written in one piece when dropped, because handlers write to the same
+/// stream.
+struct Line(Vec<u8>);
+
+impl Line {
+    /// Starts a line, in the journal with its syslog priority.
+    fn new(level: Level) -> Self {
+        // Even `fstat` can block on a network file system.
+        static IS_JOURNAL: LazyLock<bool> = LazyLock::new(is_journal);
+        let prefix = match level {
+            _ if !*IS_JOURNAL => "",
+            Level::ERROR => "<3>",
+            Level::WARN => "<4>",
+            Level::INFO => "<6>",
+            _ => "<7>",
+        };
+        Self(prefix.into())
     }
-    line
+}
+
+impl Write for Line {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Drop for Line {
+    fn drop(&mut self) {
+        match QUEUE.get() {
+            Some(queue) => queue.push(mem::take(&mut self.0)),
+            None => write_to_stderr(&self.0),
+        }
+    }
+}
+
+fn write_to_stderr(line: &[u8]) {
+    let _ = io::stderr().write_all(line);
 }
 
 struct Output;
 
 impl MakeWriter<'_> for Output {
-    type Writer = BufWriter<Stderr>;
+    type Writer = Line;
 
     fn make_writer(&self) -> Self::Writer {
-        start_line(Level::INFO)
+        Line::new(Level::INFO)
     }
 
     fn make_writer_for(&self, metadata: &Metadata<'_>) -> Self::Writer {
-        start_line(*metadata.level())
+        Line::new(*metadata.level())
     }
 }
 
@@ -178,7 +240,68 @@ fn is_not_duplicate(metadata: &Metadata<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::process::{Command, Stdio};
+    use std::time::Instant;
+
     use super::*;
+
+    /// The environment variable that marks a test's child process.
+    const CHILD: &str = "FOCA_TEST_OWNS_LOG";
+
+    /// Returns a command that runs one test again, in a process whose logger it can install.
+    fn child(test: &str) -> Command {
+        let mut command = Command::new(std::env::current_exe().expect("a path"));
+        command
+            .arg(test)
+            .envs([(CHILD, "1"), ("RUST_LOG", "info"), ("RUST_BACKTRACE", "0")])
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped());
+        command
+    }
+
+    #[test]
+    fn every_line_is_written_or_reported_as_dropped() {
+        if std::env::var_os(CHILD).is_some() {
+            log_through_queue(LogFormat::Json);
+            let stall = io::stderr().lock();
+            (0..3_000).for_each(|n| warn!("{n:01000}"));
+            drop(stall);
+            return flush();
+        }
+        let output = child("every_line_is_written").output().expect("it starts");
+        let text = String::from_utf8(output.stderr).expect("UTF-8");
+        let counts = text.lines().map(|line| {
+            let line: serde_json::Value = serde_json::from_str(line).expect(line);
+            let message = line["message"].as_str().expect("a message");
+            let report = message.split_once(" earlier log lines were dropped");
+            report.map_or(1, |(count, _)| count.parse().expect(count))
+        });
+        assert_eq!(counts.sum::<u32>(), 3_000);
+        assert!(text.lines().count() < 2_100);
+    }
+
+    #[test]
+    fn panic_follows_the_queued_lines_and_does_not_wait_forever() {
+        if std::env::var_os(CHILD).is_some() {
+            log_through_queue(LogFormat::Json);
+            // More than a pipe holds.
+            (0..200).for_each(|n| warn!("{n:01000}"));
+            panic!("on purpose");
+        }
+        let mut command = child("panic_follows_the_queued_lines");
+        let output = command.output().expect("it starts");
+        let text = String::from_utf8(output.stderr).expect("UTF-8");
+        let (lines, panic) = text.split_once("thread '").expect("a panic message");
+        assert_eq!(lines.lines().count(), 200);
+        assert!(panic.contains("panicked at") && panic.contains("on purpose"));
+
+        let mut unread = command.spawn().expect("it starts");
+        let start = Instant::now();
+        while unread.try_wait().expect("a child").is_none() {
+            assert!(start.elapsed() < 10 * FLUSH_TIMEOUT, "it hangs");
+            thread::sleep(Duration::from_millis(10));
+        }
+    }
 
     #[test]
     fn unknown_levels_and_targets_are_rejected() {
