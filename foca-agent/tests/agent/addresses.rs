@@ -401,3 +401,88 @@ fn detected_address_follows_the_routes_until_a_peer_responds() {
     run("ip addr add 10.1.0.2/24 dev lan");
     late.wait_for_line("has the advertised address 10.1.0.2:7946 again");
 }
+
+#[test]
+fn detected_address_survives_a_link_flap() {
+    if !is_isolated("addresses::detected_address_survives_a_link_flap") {
+        return;
+    }
+    let directory = directory("link-flap");
+    run(&interface("eth0", "10.1.0.5/24"));
+    wait_until(TIMEOUT, "the interface is up", || {
+        (outcome("0.0.0.0 --check").0 == Some(0)).then_some(())
+    });
+    let lines = [
+        (8000, ""),
+        (8001, "-i 10.0.0.0/8"),
+        (8002, "-a 10.1.0.9 -a 10.7.0.9"),
+    ];
+    let agents = lines.map(|(port, options)| {
+        let line = format!("0.0.0.0:{port} {options} --probe-interval 100ms");
+        Agent::spawn(agent(&line), directory.join(port.to_string()))
+    });
+    let wait_for_all = |ip: &str| {
+        for agent in &agents {
+            agent.wait_for_file(&[addr(&format!("{ip}:{}", agent.addr.port()))]);
+        }
+    };
+    run(&interface("docker0", "10.7.0.1/24"));
+    // The system reports a change of the carrier up to a second late.
+    run("ip link set eth0p down && sleep 2 && ip link set eth0p up");
+    for agent in &agents {
+        let log = agent.log().join("\n");
+        assert!(!log.contains("instead of"), "{log}");
+    }
+
+    // A DHCP client also removes the address, and may then get another.
+    for lease in ["10.1.0.5", "10.1.0.6"] {
+        run("ip addr flush dev eth0");
+        wait_for_all("10.7.0.1");
+        run(&format!("ip addr add {lease}/24 dev eth0"));
+        wait_for_all(lease);
+    }
+}
+
+#[test]
+fn only_a_permanent_ipv6_address_floats() {
+    if !has_tool("IPv6", &["test", "-e", "/proc/net/if_inet6"])
+        || !is_isolated("addresses::only_a_permanent_ipv6_address_floats")
+    {
+        return;
+    }
+    let directory = directory("leased-address");
+    let chosen = |line, advertised| assert_chosen(&directory, line, "[::]:7946", advertised);
+    run(&interface("eth0", "fd00::5/64 nodad"));
+    run("ip addr add fd00::100/128 dev eth0 nodad valid_lft 600 preferred_lft 600");
+    run("ip addr add fd00::200/128 dev eth0 nodad");
+    chosen(":: -a fd00::100", "[fd00::100]:7946");
+    chosen(":: -a fd00::200", "[fd00::5]:7946");
+    chosen("-i eth0", "[fd00::5]:7946");
+}
+
+#[test]
+fn duplicate_ipv6_address_is_not_advertised() {
+    if !has_tool("IPv6", &["test", "-e", "/proc/net/if_inet6"])
+        || !is_isolated("addresses::duplicate_ipv6_address_is_not_advertised")
+    {
+        return;
+    }
+    let directory = directory("duplicate-address");
+    let chosen = |line, advertised| assert_chosen(&directory, line, "[::]:7946", advertised);
+    run("ip link add lan type bridge && ip link set lan up");
+    let _owner = Host::new(&directory, 1, "fd00::5/64", "fd17::1/64");
+    // Duplicate detection starts only when the link is up. The bridge needs a moment to forward.
+    run("ip link add eth0 type veth peer name other && ip link set eth0 up");
+    run("echo 10 >/proc/sys/net/ipv6/conf/eth0/dad_transmits");
+    run("ip addr add fd00::5/64 dev eth0");
+    let line = "-i eth0 --probe-interval 100ms";
+    let early = Agent::spawn(agent(line), directory.join("early"));
+    early.wait_for_file(&[addr("[fd00::5]:7946")]);
+    run("ip link set other master lan up");
+    wait_for_text(|| early.log(), "no longer has the advertised address");
+    drop(early);
+
+    assert_undetermined("-i eth0", "no address on an interface named \"eth0\"");
+    run("ip addr add fd00::6/128 dev eth0 nodad");
+    chosen("-i eth0", "[fd00::6]:7946");
+}

@@ -8,6 +8,13 @@ use if_addrs::{IfAddr, Interface};
 
 use crate::address::error::{AddressError, InterfaceAddr};
 
+// The `IFA_F_*` flags of an IPv6 address on Linux.
+const TEMPORARY: u32 = 0x01;
+const DAD_FAILED: u32 = 0x08;
+const DEPRECATED: u32 = 0x20;
+const TENTATIVE: u32 = 0x40;
+const PERMANENT: u32 = 0x80;
+
 /// A condition that exactly one address of this host must meet.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Selector {
@@ -34,7 +41,7 @@ impl Selector {
         if let Some(ip) = family.filter(|ip| ips.contains(ip)) {
             return Ok(ip);
         }
-        ips.retain(|ip| stable(*ip, true) == *ip);
+        ips.retain(|ip| stable(*ip, HostAddrs::Avoid) == *ip);
         match ips[..] {
             [ip] => Ok(ip),
             _ => outcome,
@@ -93,17 +100,24 @@ fn is_in_subnet(ip: IpAddr, network: IpAddr, prefix: u32) -> bool {
     }
 }
 
+/// How [`stable`] treats an address without a subnet of its own (`/32` or `/128`).
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum HostAddrs {
+    Keep,
+    /// Avoids the addresses that keepalived and the like move between hosts. Those are permanent,
+    /// unlike a DHCPv6 lease.
+    AvoidFloating,
+    Avoid,
+}
+
 /// Returns the local address `ip`, unless it may not last and this host has a lasting one in a
-/// subnet that contains it.
-///
-/// Temporary and deprecated IPv6 addresses expire. If `may_float`, an address without a subnet of
-/// its own (`/32` or `/128`) is taken for a floating one, which keepalived and the like move between
-/// hosts.
-pub(super) fn stable(ip: IpAddr, may_float: bool) -> IpAddr {
-    if ip.is_ipv4() && !may_float {
+/// subnet that contains it. Temporary and deprecated IPv6 addresses do not last.
+pub(super) fn stable(ip: IpAddr, host_addrs: HostAddrs) -> IpAddr {
+    if ip.is_ipv4() && host_addrs == HostAddrs::Keep {
         return ip;
     }
-    let expiring = expiring_ips();
+    let unfit = ipv6_addrs(|flags| flags & (TEMPORARY | DEPRECATED | DAD_FAILED) != 0);
+    let leased = ipv6_addrs(|flags| flags & PERMANENT == 0);
     let prefix = |interface: &Interface| match &interface.addr {
         IfAddr::V4(addr) => addr.prefixlen,
         IfAddr::V6(addr) => addr.prefixlen,
@@ -111,9 +125,14 @@ pub(super) fn stable(ip: IpAddr, may_float: bool) -> IpAddr {
     let host_prefix = if ip.is_ipv4() { 32 } else { 128 };
     let mut lasting = if_addrs::get_if_addrs().unwrap_or_default();
     lasting.retain(|interface| {
-        let is_floating = may_float && prefix(interface) == host_prefix;
+        let is_avoided = match host_addrs {
+            _ if prefix(interface) != host_prefix => false,
+            HostAddrs::Keep => false,
+            HostAddrs::AvoidFloating => !leased.contains(&interface.ip()),
+            HostAddrs::Avoid => true,
+        };
         let is_neighbour = is_in_subnet(ip, interface.ip(), prefix(interface).into());
-        is_neighbour && !is_floating && !expiring.contains(&interface.ip())
+        is_neighbour && !is_avoided && !unfit.contains(&interface.ip())
     });
     let best = lasting
         .iter()
@@ -121,26 +140,30 @@ pub(super) fn stable(ip: IpAddr, may_float: bool) -> IpAddr {
     best.map_or(ip, Interface::ip)
 }
 
-/// Returns the temporary and the deprecated IPv6 addresses of this host. Linux only.
-fn expiring_ips() -> Vec<IpAddr> {
-    /// `IFA_F_TEMPORARY` and `IFA_F_DEPRECATED`.
-    const EXPIRING: u32 = 0x01 | 0x20;
+/// Returns whether duplicate address detection (DAD) has yet to decide about `ip`.
+pub(super) fn is_tentative(ip: IpAddr) -> bool {
+    ipv6_addrs(|flags| flags & (TENTATIVE | DAD_FAILED) == TENTATIVE).contains(&ip)
+}
+
+/// Returns the IPv6 addresses of this host whose flags meet `condition`. Linux only.
+fn ipv6_addrs(condition: fn(u32) -> bool) -> Vec<IpAddr> {
     let table = fs::read_to_string("/proc/net/if_inet6").unwrap_or_default();
     let ips = table.lines().filter_map(|line| {
         let mut columns = line.split_whitespace();
         let bits = u128::from_str_radix(columns.next()?, 16).ok()?;
         let flags = u32::from_str_radix(columns.nth(3)?, 16).ok()?;
-        (flags & EXPIRING != 0).then_some(Ipv6Addr::from_bits(bits).into())
+        condition(flags).then_some(Ipv6Addr::from_bits(bits).into())
     });
     ips.collect()
 }
 
-/// Returns the addresses of this host, except link-local ones.
+/// Returns the addresses of this host, except link-local ones and those that another host has.
 pub(super) fn list() -> Result<Vec<InterfaceAddr>, AddressError> {
     let interfaces = if_addrs::get_if_addrs().map_err(AddressError::Interfaces)?;
+    let duplicates = ipv6_addrs(|flags| flags & DAD_FAILED != 0);
     let addrs = interfaces
         .into_iter()
-        .filter(|interface| !interface.is_link_local())
+        .filter(|interface| !interface.is_link_local() && !duplicates.contains(&interface.ip()))
         .map(|interface| InterfaceAddr {
             ip: interface.ip(),
             is_up: interface.is_oper_up(),

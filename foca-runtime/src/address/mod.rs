@@ -55,8 +55,14 @@ pub struct Addresses {
     resolver: Resolver,
     route_timeout: Option<Duration>,
     transports: Transports,
-    /// The address that [`advertised`](Self::advertised) has detected for a wildcard socket.
-    detected: OnceLock<SocketAddr>,
+    detected: OnceLock<Detected>,
+}
+
+/// The address that [`Addresses::advertised`] has detected for a wildcard socket.
+#[derive(Clone)]
+struct Detected {
+    addr: SocketAddr,
+    interface: Option<String>,
 }
 
 impl Addresses {
@@ -94,7 +100,8 @@ impl Addresses {
     /// Adds seeds: members to join through, as `HOST` or `HOST:PORT`. The port defaults to 7946.
     ///
     /// One reachable seed is enough, and the list may include this node. Seeds are retried and
-    /// names resolved again until they are members, so nodes can start in any order.
+    /// names resolved again until they are members, so nodes can start in any order. A `.local`
+    /// name works where the system resolves mDNS.
     ///
     /// # Errors
     ///
@@ -237,7 +244,12 @@ impl Addresses {
             }
         };
         if bound.ip().is_unspecified() && !matches!(self.advertise, Some(Advertise::Addr(_))) {
-            self.detected.get_or_init(|| advertised);
+            let mut local = interfaces::list().into_iter().flatten();
+            let found = local.find(|addr| addr.ip == advertised.ip());
+            self.detected.get_or_init(|| Detected {
+                addr: advertised,
+                interface: found.map(|addr| addr.interface),
+            });
         }
         Ok(advertised)
     }
@@ -253,14 +265,33 @@ impl Addresses {
                 .collect(),
             hints: self.route_hints.clone(),
             timeout: self.route_timeout,
+            first_interface: self
+                .detected
+                .get()
+                .and_then(|first| first.interface.clone()),
         }
     }
 
-    /// Repeats the detection that found `former`, without waiting. Returns `None` if that fails.
-    fn detect_again(&self, former: SocketAddr, seeds: Vec<SocketAddr>) -> Option<SocketAddr> {
-        let bound = SocketAddr::new(wildcard(former.ip()), former.port());
-        let by_route = || Some((self.detection(bound).repeat(seeds)?, bound.port()).into());
-        self.check(bound).ok()?.or_else(by_route)
+    /// Repeats the detection that found `addr`, without waiting. Returns `None` if that fails, or if
+    /// `addr` was not detected.
+    fn detect_again(&self, addr: SocketAddr, seeds: Vec<SocketAddr>) -> Option<SocketAddr> {
+        let first = self.detected.get().filter(|first| first.addr == addr)?;
+        let bound = SocketAddr::new(wildcard(addr.ip()), addr.port());
+        let detected = self.check(bound).and_then(|selected| match selected {
+            Some(selected) => Ok(selected.ip()),
+            None => self.detection(bound).repeat(seeds),
+        });
+        let ip = match detected {
+            // The node may have moved to another candidate while the first interface was out.
+            Err(AddressError::Ambiguous(mut candidates)) => {
+                candidates.retain(|local| first.interface.as_ref() == Some(&local.interface));
+                let is_only = candidates.len() == 1;
+                candidates.retain(|local| is_only || local.ip == addr.ip());
+                candidates.first()?.ip
+            }
+            outcome => outcome.ok()?,
+        };
+        Some(SocketAddr::new(ip, bound.port()))
     }
 
     /// Returns the configuration of a node that starts now, advertises `addr` and joins through
@@ -276,7 +307,6 @@ impl Addresses {
             .seed_names(&self.seed_names)
             .resolver(move |name| resolver.resolve(name));
         let probe = move |id: &NodeId, seeds: Option<Vec<SocketAddr>>| {
-            let seeds = seeds.filter(|_| self.detected.get() == Some(&addr));
             let detected = seeds.and_then(|seeds| self.detect_again(addr, seeds));
             let moved = detected.filter(|addr| *addr != id.socket_addr());
             AddressReport {

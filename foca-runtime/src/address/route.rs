@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::address::error::AddressError;
-use crate::address::interfaces::{self, Selector, stable};
+use crate::address::interfaces::{self, HostAddrs, Selector, stable};
 use crate::io::advertised_addr::advertised;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, Lookup, Resolver, reachable};
 use crate::log_throttle::LOG_INTERVAL;
@@ -33,6 +33,8 @@ pub(super) struct Detection {
     pub(super) names: Vec<String>,
     pub(super) hints: Vec<SocketAddr>,
     pub(super) timeout: Option<Duration>,
+    /// The interface of the address that was detected at startup.
+    pub(super) first_interface: Option<String>,
 }
 
 impl Detection {
@@ -105,7 +107,7 @@ impl Detection {
     }
 
     /// Repeats the detection for the seed addresses that a running node knows, without a lookup.
-    pub(super) fn repeat(&self, mut seeds: Vec<SocketAddr>) -> Option<IpAddr> {
+    pub(super) fn repeat(&self, mut seeds: Vec<SocketAddr>) -> Result<IpAddr, AddressError> {
         // A node may use the hints as seeds too, but they remain a fallback.
         seeds.retain(|seed| self.addrs.contains(seed) || !self.hints.contains(seed));
         // A name that has not resolved must not be mistaken for the absence of seeds.
@@ -113,7 +115,7 @@ impl Detection {
             seed: name.clone(),
             error: ErrorKind::NotFound.into(),
         });
-        self.select(seeds, unresolved).ok()
+        self.select(seeds, unresolved)
     }
 
     /// Returns the source address that all routes to `seeds` share. `first_error` is that of a seed
@@ -129,7 +131,9 @@ impl Detection {
         let mut listed = BTreeSet::new();
         for seed in seeds {
             match source_ip(self.bound.ip(), seed) {
-                Ok(ip) if ip == seed.ip() => drop(listed.insert(stable(ip, true))),
+                Ok(ip) if ip == seed.ip() => {
+                    listed.insert(stable(ip, HostAddrs::AvoidFloating));
+                }
                 Ok(ip) => drop(sources.insert(ip)),
                 Err(error) => {
                     let seed = seed.to_string();
@@ -139,7 +143,10 @@ impl Detection {
         }
         // Peers that share the seed list expect this host at the address that the list names.
         let sources = match listed.is_empty() {
-            true => sources.into_iter().map(|ip| stable(ip, false)).collect(),
+            true => sources
+                .into_iter()
+                .map(|ip| stable(ip, HostAddrs::Keep))
+                .collect(),
             false => listed,
         };
         if sources.is_empty()
@@ -155,7 +162,18 @@ impl Detection {
                 Err(AddressError::Ambiguous(candidates))
             }
             (None, Some(error)) => Err(error),
-            (None, None) => Selector::External.select(Some(self.bound.ip())),
+            (None, None) => self.select_without_seeds(),
+        }
+    }
+
+    /// Stays on the first interface while that has an address, even if its link is down. Otherwise
+    /// a link flap would leave a container bridge as the only candidate.
+    fn select_without_seeds(&self) -> Result<IpAddr, AddressError> {
+        let select = |selector: Selector| selector.select(Some(self.bound.ip()));
+        let first = self.first_interface.clone().map(Selector::Interface);
+        match first.map(select) {
+            None | Some(Err(AddressError::NoMatch { .. })) => select(Selector::External),
+            Some(outcome) => outcome,
         }
     }
 
@@ -165,7 +183,9 @@ impl Detection {
         let hints = self.hints.iter();
         let mut sources = hints.filter_map(|hint| source_ip(self.bound.ip(), *hint).ok());
         let first = sources.next()?;
-        sources.all(|ip| ip == first).then(|| stable(first, false))
+        sources
+            .all(|ip| ip == first)
+            .then(|| stable(first, HostAddrs::Keep))
     }
 }
 
@@ -190,6 +210,7 @@ pub(super) fn is_assigned(ip: IpAddr) -> bool {
     use ErrorKind::{AddrNotAvailable, NetworkUnreachable};
     let outcome = UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect(socket.local_addr()?));
     !outcome.is_err_and(|error| matches!(error.kind(), AddrNotAvailable | NetworkUnreachable))
+        || interfaces::is_tentative(ip)
 }
 
 /// A one-shot timer on its own thread, because no executor's timers are available before the node
