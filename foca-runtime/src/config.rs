@@ -193,7 +193,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
 
     /// Sets the member name, which identifies this node across restarts and address changes.
     ///
-    /// Names should be unique in the cluster. An unnamed member is identified by its address.
+    /// Names should be unique in the cluster, because members with one name are one owner in a
+    /// ring. An unnamed member is identified by its address. The name is published as the tag
+    /// `name`, and overrides any other value of that tag.
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.common.meta.own.name = Some(name.into());
         self
@@ -204,6 +206,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     ///
     /// Tags are independent of the typed [`meta`](Self::meta) value. Pass an empty list to receive
     /// the tags of peers without publishing any.
+    ///
+    /// The tag `name` is the member's [`name`](Self::name), so give a group of replicas another key.
     pub fn tags<K: Into<String>, V: Into<String>>(
         mut self,
         tags: impl IntoIterator<Item = (K, V)>,
@@ -215,7 +219,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     }
 
     /// Sets whether this node receives the names, tags and metadata of its peers even if it has none
-    /// of its own. It is on for a node from `join`, off otherwise, and ignored on `Wire::Foca2`.
+    /// of its own. It is on for a node from `join`, and off otherwise. On `Wire::Foca2` it takes
+    /// effect when `set_config` reaches the last step of the migration.
     ///
     /// The node publishes an empty value, so that its peers do not wait for one.
     pub fn receive_meta(mut self, receives: bool) -> Self {

@@ -72,10 +72,13 @@ impl Startup {
     ) -> NodeConfig<NodeId, PostcardCodec> {
         let mut meta_settings = MetaSettings::default();
         meta_settings.events_wait = EVENTS_WAIT;
+        let mut tags = self.layers.merged();
+        // `fixed_name` has already warned about an overridden tag.
+        tags.retain(|key, _| key != NAME || self.owner.name.is_none());
         let mut config = config
             .config(options.protocol())
             .meta_settings(meta_settings)
-            .tags(self.layers.merged())
+            .tags(tags)
             // Publish metadata even without a name or tags, so that peers do not wait for it.
             .meta(&())
             .retain_failed(options.retain_failed.unwrap_or(RETENTION_DEFAULT))

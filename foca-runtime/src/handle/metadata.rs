@@ -8,7 +8,6 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::metadata::codec::Encoded;
-use crate::metadata::tags::Tags;
 use crate::metadata::user_events::UserEvents;
 use crate::{Addressable, Handle};
 
@@ -29,8 +28,12 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Replaces the tags of this node, keeping its name and typed metadata. See
+    /// Replaces the tags of this node, keeping its typed metadata. See
     /// [`NodeConfig::tags`](crate::NodeConfig::tags).
+    ///
+    /// The tag `name` is the member name, and members with one name are one owner in a ring. A name
+    /// from [`NodeConfig::name`](crate::NodeConfig::name) stays, and an attempt to change it logs a
+    /// warning. Otherwise this call replaces or removes the name like any other tag.
     ///
     /// # Errors
     ///
@@ -41,11 +44,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ) -> Result<(), MetaError> {
         // The iterator is application code, so run it outside the node lock.
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
-        let next = tags.collect();
-        self.update_tags(|tags| *tags = next)
+        let tags: Vec<(String, String)> = tags.collect();
+        self.shared()
+            .if_running(MetaError::Stopped, |node, now| node.set_tags(now, tags))
     }
 
-    /// Sets one tag of this node and keeps the others, even if another thread changes them.
+    /// Sets one tag of this node and keeps the others, even if another thread changes them. The tag
+    /// `name` is the [member name](Self::set_tags).
     ///
     /// # Errors
     ///
@@ -55,22 +60,49 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         key: impl Into<String>,
         value: impl Into<String>,
     ) -> Result<(), MetaError> {
-        let (key, value) = (key.into(), value.into());
-        self.update_tags(|tags| drop(tags.insert(key, value)))
+        self.update_tags([(key, Some(value))])
     }
 
-    /// Removes one tag of this node, if it is set, and keeps the others.
+    /// Removes one tag of this node, if it is set, and keeps the others. The tag `name` is the
+    /// [member name](Self::set_tags).
     ///
     /// # Errors
     ///
     /// See [`MetaError`]. On error the tags are unchanged.
     pub fn remove_tag(&self, key: &str) -> Result<(), MetaError> {
-        self.update_tags(|tags| drop(tags.remove(key)))
+        self.update_tags([(key, None::<String>)])
     }
 
-    fn update_tags(&self, change: impl FnOnce(&mut Tags)) -> Result<(), MetaError> {
+    /// Sets the tags with a value, removes those with `None`, and keeps the others. The change is
+    /// atomic: other threads and peers see all of it or nothing.
+    ///
+    /// Every call of a setter encodes all tags, so one call is also cheaper than several. The tag
+    /// `name` is the [member name](Self::set_tags).
+    ///
+    /// ```
+    /// # fn promote(node: foca_runtime::Handle) -> Result<(), foca_runtime::error::MetaError> {
+    /// node.update_tags([("role", Some("primary")), ("follows", None)])
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// See [`MetaError`]. On error the tags are unchanged.
+    pub fn update_tags<K: Into<String>, V: Into<String>>(
+        &self,
+        changes: impl IntoIterator<Item = (K, Option<V>)>,
+    ) -> Result<(), MetaError> {
+        // The iterator is application code, so run it outside the node lock.
+        let changes: Vec<(String, Option<String>)> = changes
+            .into_iter()
+            .map(|(key, value)| (key.into(), value.map(Into::into)))
+            .collect();
         self.shared().if_running(MetaError::Stopped, |node, now| {
-            node.update_local_meta(now, |own| change(&mut own.tags))
+            node.update_local_meta(now, |own| {
+                for (key, value) in changes {
+                    own.set_tag(key, value);
+                }
+            })
         })
     }
 

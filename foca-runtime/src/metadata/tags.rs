@@ -50,6 +50,22 @@ impl LocalMetadata {
         (!name.is_empty()).then_some(name)
     }
 
+    /// Sets a tag, or removes it if `value` is `None`.
+    pub(crate) fn set_tag(&mut self, key: String, value: Option<String>) {
+        match value {
+            Some(value) => self.tags.insert(key, value),
+            // Keep the attempt visible to `remove_ignored_name`.
+            None if key == NAME && self.name.is_some() => self.tags.insert(key, String::new()),
+            None => self.tags.remove(&key),
+        };
+    }
+
+    /// Removes the tag `name` if the member name overrides it. Returns whether they differed.
+    pub(crate) fn remove_ignored_name(&mut self) -> bool {
+        let name = self.name.as_ref();
+        name.is_some_and(|name| self.tags.remove(NAME).is_some_and(|tag| tag != *name))
+    }
+
     /// Encodes the typed metadata and the tags as one value. Without tags there is no trailer.
     pub(crate) fn to_value(&self) -> Result<Vec<u8>, MetaError> {
         let mut tags = self.tags.clone();

@@ -6,6 +6,7 @@ use foca_core::{Broadcasts, Codec, Config, ConfigError, Foca, Instant};
 use foca_meta::{Meta, MetaError, MetaSettings};
 
 use crate::Addressable;
+use crate::log_throttle::LogThrottle;
 use crate::metadata::codec::ValueDecoder;
 use crate::metadata::tags::LocalMetadata;
 
@@ -17,6 +18,10 @@ pub(super) struct Extension<I: Addressable> {
     own: LocalMetadata,
     /// Whether `own` has a name. It is cached, because the next deadline depends on it.
     pub(super) has_name: bool,
+    /// Whether to start at the end of a migration, because the application asked to receive
+    /// something while the wire format could not carry it.
+    pub(super) is_deferred: bool,
+    ignored_name_log: LogThrottle,
     pub(super) meta_decoder: Arc<ValueDecoder>,
     pub(super) event_decoder: Arc<ValueDecoder>,
 }
@@ -28,6 +33,8 @@ impl<I: Addressable> Extension<I> {
             settings,
             random_seed,
             has_name: own.name().is_some(),
+            is_deferred: false,
+            ignored_name_log: LogThrottle::default(),
             own,
             meta_decoder: Arc::default(),
             event_decoder: Arc::default(),
@@ -57,6 +64,7 @@ impl<I: Addressable> Extension<I> {
     ) -> Result<(), MetaError> {
         let mut own = self.own.clone();
         change(&mut own);
+        let is_name_ignored = own.remove_ignored_name();
         let value = own.to_value()?;
         let meta = self.enable(now, foca).ok_or(MetaError::NeedsNative)?;
         meta.set(now, &value, foca)?;
@@ -65,6 +73,13 @@ impl<I: Addressable> Extension<I> {
                 "peers will see this member's metadata change only after {delay:.0?}, because the cluster's changes \
                  exceed the rate limit: change tags and metadata less often, make them smaller, or raise \
                  `spread_bytes_per_second` on all members"
+            );
+        }
+        if is_name_ignored && self.ignored_name_log.admit(now) {
+            tracing::warn!(
+                "the tag `name` is ignored, because it holds the member name, which was set to {:?} at \
+                 startup: use another key",
+                own.name().unwrap_or_default()
             );
         }
         self.has_name = own.name().is_some();

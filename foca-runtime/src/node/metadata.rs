@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Instant, Status};
+use foca_core::{Accept, Broadcasts, Codec, Instant, Status, Wire};
 use foca_meta::{
     EventError, FALLBACK_DATAGRAM_BYTES, Meta, MetaError, MetaStats, QueryError, UserEvent,
     UserQuery,
@@ -172,9 +172,21 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Enables metadata, user events and queries, if the wire format supports them.
+    /// Enables metadata, user events and queries, or defers that until the wire format supports
+    /// them.
     pub(crate) fn enable_meta(&mut self, now: Instant) {
-        self.extension.enable(now, &mut self.foca);
+        self.extension.is_deferred |= self.extension.enable(now, &mut self.foca).is_none();
+    }
+
+    /// Starts a deferred extension once the old wire format is rejected. Doing so at an earlier step
+    /// of the migration would prevent a rollback.
+    pub(super) fn start_deferred_meta(&mut self, now: Instant) {
+        let config = self.config();
+        let is_migrated = config.wire == Wire::Native && config.accept == Accept::Own;
+        if is_migrated && self.extension.is_deferred {
+            // Publish a value, so that peers do not wait for one.
+            self.extension.is_deferred = self.update_local_meta(now, |_| ()).is_err();
+        }
     }
 
     pub(crate) fn meta(&self) -> Option<&Meta<I>> {

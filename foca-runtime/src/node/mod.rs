@@ -101,7 +101,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             now,
             transport_bytes_max: config.transport_bytes_max,
         };
-        if node.config().extensions {
+        if node.config().extensions || config.meta.receives {
             node.enable_meta(now);
         }
         match value {
@@ -274,6 +274,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if self.config().extensions {
             self.enable_meta(now);
         }
+        self.start_deferred_meta(now);
         Ok(())
     }
 

@@ -79,7 +79,8 @@ impl<I: Addressable> NameConflict<I> {
         } else if now >= *since + name_overlap_max(foca.config()) && foca.status() == Status::Joined
         {
             tracing::warn!(
-                "{} is called {} as well: give each member its own name",
+                "{} is called {} as well: give each member its own name or `name` tag, because \
+                 members with one name are one owner in a ring",
                 id.endpoint(),
                 sanitize(name)
             );

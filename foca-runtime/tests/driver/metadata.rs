@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use foca_runtime::error::{ConfigError, EventError, MetaError, StartError};
 use foca_runtime::metadata::MetaSettings;
+use foca_runtime::protocol::MigrationStep;
 use foca_runtime::{Change, Config, NodeConfig, NodeId, PostcardCodec, State, View, start};
 use serde::{Deserialize, Serialize};
 
 use crate::log::Log;
-use crate::sim::Net;
+use crate::sim::{Member, Net};
 use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -285,4 +286,120 @@ fn single_tags_change_without_the_others() {
     let view = handle.view();
     let tags: Vec<_> = view.me().expect("listed").iter_tags().collect();
     assert_eq!(tags, [("load", "2"), ("name", "a"), ("role", "web")]);
+}
+
+#[test]
+fn ignored_name_tag_is_logged() {
+    let net = Net::new();
+    let log = Log::begin();
+    let warnings = || log.text().matches("the tag `name` is ignored").count();
+    let mut member = net.member_with(0, |config| config.name("a").tags([("name", "api")]));
+    let handle = member.handle.clone();
+    assert_eq!(warnings(), 1);
+
+    net.run(&mut [&mut member], 60 * SECOND);
+    handle.set_tag("zone", "b").expect("short");
+    handle.set_tags([("name", "a")]).expect("short");
+    handle.set_tags([("zone", "c")]).expect("short");
+    assert_eq!(warnings(), 1, "these calls keep the name");
+    for name in ["b", "c"] {
+        handle.set_tag("name", name).expect("short");
+        assert_eq!(warnings(), 2);
+    }
+    net.run(&mut [&mut member], 60 * SECOND);
+    handle.remove_tag("name").expect("running");
+    assert_eq!(warnings(), 3);
+    assert_eq!(handle.view().me().expect("listed").name(), "a");
+}
+
+#[test]
+fn name_tag_names_a_member_without_a_name() {
+    let net = Net::new();
+    let log = Log::begin();
+    let mut first = net.member_with(0, |config| config.tags([("name", "api")]));
+    let mut second = net.member(1);
+    second.handle.set_tag("name", "api").expect("short");
+    net.run(&mut [&mut first, &mut second], 60 * SECOND);
+    let text = log.text();
+    assert!(text.contains("are one owner in a ring"), "{text}");
+    second.handle.remove_tag("name").expect("running");
+    assert_eq!(second.handle.view().me().expect("listed").name(), "");
+    assert!(!log.text().contains("is ignored"));
+}
+
+fn at_step(step: MigrationStep) -> Config {
+    Config::lan().migration_step(step)
+}
+
+/// Takes the members through the migration, with one rollback to the old wire format.
+fn migrate(net: &Net, members: &mut [&mut Member]) {
+    use MigrationStep::{AcceptBoth, Complete, NativeRules, SendNative};
+    for step in [SendNative, AcceptBoth, SendNative, NativeRules, Complete] {
+        net.run(members, 5 * SECOND);
+        for member in &*members {
+            member.handle.set_config(at_step(step)).expect("valid");
+        }
+    }
+}
+
+fn migrating_member(net: &Net, n: u16, receives: bool) -> Member {
+    net.member_with(n, |config| {
+        config
+            .config(at_step(MigrationStep::AcceptBoth))
+            .seeds([Net::addr(0)])
+            .receive_meta(receives)
+    })
+}
+
+#[test]
+fn reader_receives_tags_after_a_migration() {
+    let net = Net::new();
+    let mut writer = migrating_member(&net, 0, false);
+    let mut reader = migrating_member(&net, 1, true);
+    let mut opted_out = migrating_member(&net, 2, false);
+    let handle = reader.handle.clone();
+    let _early_view = handle.view();
+    migrate(&net, &mut [&mut writer, &mut reader, &mut opted_out]);
+    writer.handle.set_tag("role", "db").expect("short");
+    net.wait(
+        &mut [&mut writer, &mut reader, &mut opted_out],
+        20 * SECOND,
+        handle.wait_until(|view| view.iter().any(|member| member.tag("role") == "db")),
+    )
+    .expect("running");
+    assert!(!opted_out.handle.config().extensions);
+}
+
+#[test]
+fn subscriber_receives_events_after_a_migration() {
+    let net = Net::new();
+    let mut sender = migrating_member(&net, 0, false);
+    let mut subscriber = migrating_member(&net, 1, false);
+    let mut events = subscriber.handle.user_events::<u16>();
+    migrate(&net, &mut [&mut sender, &mut subscriber]);
+    sender.handle.send_event(&7_u16).expect("queue has room");
+    let members = &mut [&mut sender, &mut subscriber];
+    let event = net.wait(members, 20 * SECOND, events.next());
+    assert_eq!(event.expect("running").value, 7);
+}
+
+#[test]
+fn several_tags_change_together_or_not_at_all() {
+    let net = Net::new();
+    let member = net.member_with(0, |config| config.tags([("role", "web"), ("zone", "a")]));
+    let handle = &member.handle;
+    let long = "x".repeat(70_000);
+    let refused = handle.update_tags([("zone", None), ("load", Some(long))]);
+    assert_eq!(refused, Err(MetaError::TooLong));
+    // The iterator may call the handle.
+    let changes = [("load", Some("7")), ("role", None), ("unset", None)];
+    let changes = changes.into_iter().inspect(|_| {
+        let view = handle.view();
+        let tags: Vec<_> = view.me().expect("listed").iter_tags().collect();
+        assert_eq!(tags, [("role", "web"), ("zone", "a")]);
+    });
+    handle.update_tags(changes).expect("short");
+    let view = handle.view();
+    let tags: Vec<_> = view.me().expect("listed").iter_tags().collect();
+    assert_eq!(tags, [("load", "7"), ("zone", "a")]);
 }
