@@ -7,8 +7,8 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use foca_runtime_tokio::Addresses;
 use foca_runtime_tokio::error::{AddressError, AdvertisedError};
+use foca_runtime_tokio::{Addresses, Seed};
 use pyo3::exceptions::{PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
 use tracing::Dispatch;
@@ -34,6 +34,16 @@ pub(crate) fn parse(addr: &str, advertise: Option<&str>, seeds: &[String]) -> Py
         Some(text) => addresses.advertise(text).map_err(invalid("advertise=")),
         None => Ok(addresses),
     }
+}
+
+/// Parses seeds for a running node that advertises `own`.
+pub(crate) fn seeds(texts: &[String], own: SocketAddr) -> PyResult<Vec<Seed>> {
+    let parse = |text: &String| {
+        Seed::with_default_port(text)
+            .and_then(|seed| seed.check(own).map(|()| seed))
+            .map_err(|error| PyValueError::new_err(format!("seed {text:?}: {error}")))
+    };
+    texts.iter().map(parse).collect()
 }
 
 /// Returns the address to advertise. This may wait for a network route to a seed; meanwhile other

@@ -1,6 +1,6 @@
 //! Peer discovery on one host, through a directory of lock files named after the nodes' addresses.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
@@ -14,31 +14,44 @@ use nix::unistd::geteuid;
 
 type Config = NodeConfig<NodeId, PostcardCodec>;
 
+/// The device and inode of a file.
+pub(crate) type FileId = (u64, u64);
+
 /// Maximum number of attempts to lock this node's file in the discovery directory. An attempt can
 /// fail because a peer that scans the directory locks each file briefly.
 const ATTEMPTS_MAX: u32 = 100;
 const ATTEMPTS_PAUSE: Duration = Duration::from_millis(5);
 
+#[derive(Clone)]
 pub(crate) struct DiscoveryDir(PathBuf);
 
 impl DiscoveryDir {
     /// Opens the directory, creating it if necessary. Fails if other users can write to it.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
-        match DirBuilder::new().mode(0o700).create(path) {
-            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
+        create_dir(path)?;
         // The working directory or a symlink may change later.
-        let path = path.canonicalize()?;
-        let found = path.metadata()?;
+        let dir = Self(path.canonicalize()?);
+        dir.check_owner()?;
+        Ok(dir)
+    }
+
+    /// Creates the directory again if it was removed. Fails if other users can write to it.
+    pub(crate) fn restore(&self) -> io::Result<()> {
+        create_dir(&self.0)?;
+        self.check_owner()
+    }
+
+    fn check_owner(&self) -> io::Result<()> {
+        // Do not follow a symlink that has replaced the directory, because its owner can change it.
+        let found = self.0.symlink_metadata()?;
         if found.uid() != geteuid().as_raw() || found.mode() & 0o022 != 0 {
             let problem = format!(
                 "other users can write to {}, which would let them inject seed addresses",
-                path.display()
+                self.0.display()
             );
             return Err(io::Error::new(ErrorKind::PermissionDenied, problem));
         }
-        Ok(Self(path))
+        Ok(())
     }
 
     /// Publishes `addr` in the directory until the registration is dropped.
@@ -47,8 +60,17 @@ impl DiscoveryDir {
         for _ in 0..ATTEMPTS_MAX {
             let mut options = OpenOptions::new();
             let options = options.write(true).create(true).truncate(false);
-            match lock(options.mode(0o600).open(&path)?) {
-                Some(lock) if is_in_folder(&lock) => return Ok(Registration { path, lock }),
+            let file = options.mode(0o600).open(&path)?;
+            let file_id = file_id(&file.metadata()?);
+            match lock(file) {
+                Some(lock) if is_in_folder(&lock) => {
+                    return Ok(Registration {
+                        addr,
+                        path,
+                        file_id,
+                        _lock: lock,
+                    });
+                }
                 Some(_) | None => thread::sleep(ATTEMPTS_PAUSE),
             }
         }
@@ -56,35 +78,57 @@ impl DiscoveryDir {
         Err(io::Error::other(problem))
     }
 
-    /// Returns the addresses of running nodes, and removes stale lock files.
-    fn members(&self) -> io::Result<Vec<SocketAddr>> {
-        let mut members = Vec::new();
+    /// Returns the addresses that name a file, each with its path.
+    fn entries(&self) -> io::Result<Vec<(SocketAddr, PathBuf)>> {
+        self.check_owner()?;
+        let mut entries = Vec::new();
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
-            let name = path.file_name().and_then(|name| name.to_str());
-            let addr = name.and_then(|name| name.parse().ok());
-            // The file may have been removed since the directory was read.
-            let (Some(addr), Ok(file)) = (addr, File::open(&path)) else {
-                continue;
-            };
-            match lock(file) {
-                None => members.push(addr),
-                Some(lock) if is_in_folder(&lock) => fs::remove_file(&path)?,
-                Some(_) => {}
-            }
+            let addr = path
+                .file_name()
+                .and_then(|name| name.to_str()?.parse().ok());
+            entries.extend(addr.map(|addr| (addr, path)));
         }
-        Ok(members)
+        Ok(entries)
     }
 
-    /// Adds the registered peers, if there are any, to the seeds of `node`.
-    pub(crate) fn join(self, own: SocketAddr, node: Config) -> io::Result<Config> {
-        if self.members()?.iter().all(|addr| *addr == own) {
-            return Ok(node);
+    /// Returns the addresses of the running nodes that `filter` accepts.
+    pub(crate) fn members(
+        &self,
+        filter: impl Fn(SocketAddr) -> bool,
+    ) -> io::Result<Vec<SocketAddr>> {
+        let mut entries = self.entries()?;
+        // The lock is shared, so that two scans do not mistake each other for a running node.
+        let is_locked = |file| Flock::lock(file, FlockArg::LockSharedNonblock).is_err();
+        entries.retain(|(addr, path)| filter(*addr) && File::open(path).is_ok_and(is_locked));
+        Ok(entries.into_iter().map(|(addr, _)| addr).collect())
+    }
+
+    fn remove_stale_files(&self) -> io::Result<()> {
+        for (_, path) in self.entries()? {
+            // The file may have been removed since the directory was read.
+            if let Some(lock) = File::open(&path).ok().and_then(lock)
+                && is_in_folder(&lock)
+            {
+                fs::remove_file(&path)?;
+            }
         }
-        let name = self.0.display().to_string();
-        let node = node.seed_names([name.clone()]);
-        Ok(node.resolver(move |seed| match seed == name {
-            true => self.members(),
+        Ok(())
+    }
+
+    /// Returns the seed name that resolves to the running nodes.
+    pub(crate) fn seed_name(&self) -> String {
+        self.0.display().to_string()
+    }
+
+    /// Makes the directory a seed of `node` if it has peers. A lone node has no seed to wait for.
+    pub(crate) fn join(self, own: SocketAddr, mut node: Config) -> io::Result<Config> {
+        self.remove_stale_files()?;
+        if !self.members(|addr| addr != own)?.is_empty() {
+            node = node.seed_names([self.seed_name()]);
+        }
+        Ok(node.resolver(move |seed| match seed == self.seed_name() {
+            true => self.members(|_| true),
             false => Ok(seed.to_socket_addrs()?.collect()),
         }))
     }
@@ -92,14 +136,36 @@ impl DiscoveryDir {
 
 /// A node's lock file, which is removed on drop.
 pub(crate) struct Registration {
+    pub(crate) addr: SocketAddr,
     path: PathBuf,
-    pub(crate) lock: Flock<File>,
+    pub(crate) file_id: FileId,
+    _lock: Flock<File>,
+}
+
+impl Registration {
+    /// Returns whether the path still refers to this file.
+    pub(crate) fn is_linked(&self) -> bool {
+        let found = self.path.metadata();
+        found.is_ok_and(|found| file_id(&found) == self.file_id)
+    }
 }
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        // Only the lock holder removes a file, so the path still refers to this one.
-        let _ = fs::remove_file(&self.path);
+        if self.is_linked() {
+            let _ = fs::remove_file(&self.path);
+        }
+    }
+}
+
+pub(crate) fn file_id(file: &Metadata) -> FileId {
+    (file.dev(), file.ino())
+}
+
+fn create_dir(path: &Path) -> io::Result<()> {
+    match DirBuilder::new().mode(0o700).create(path) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+        Ok(()) | Err(_) => Ok(()),
     }
 }
 

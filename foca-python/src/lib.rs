@@ -3,6 +3,7 @@
 mod address;
 mod arguments;
 mod discovery;
+mod discovery_watch;
 mod election;
 mod lifecycle;
 mod listener;

@@ -1,12 +1,12 @@
 //! A cluster node that runs on a dedicated thread.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{OwnedFd, RawFd};
-use std::os::unix::fs::MetadataExt as _;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use foca_runtime_tokio::error::MetaError;
 use foca_runtime_tokio::io::BoundSockets;
 use foca_runtime_tokio::metrics::Reading;
 use foca_runtime_tokio::{
-    Handle, NodeConfig, NodeId, PostcardCodec, Status, View, register, spawn,
+    Handle, NodeConfig, NodeId, PostcardCodec, Seed, Status, View, register, spawn,
 };
 use nix::sys::socket::{SockaddrStorage, getpeername, getsockname};
 use pyo3::exceptions::PyValueError;
@@ -28,7 +28,8 @@ use tracing::dispatcher::with_default;
 use crate::EndedError;
 use crate::address;
 use crate::arguments::{self, Options, os_error, seconds};
-use crate::discovery::{DiscoveryDir, Registration};
+use crate::discovery::{DiscoveryDir, FileId, file_id};
+use crate::discovery_watch::{DiscoveryWatch, WatchThread};
 use crate::election::Election;
 use crate::lifecycle::Lifecycle;
 use crate::listener::Listener;
@@ -53,10 +54,8 @@ pub(crate) struct Node {
     handle: Handle,
     /// The address that was advertised at startup.
     first_addr: SocketAddr,
-    /// Device and inode of the sockets and the lock file, so that a forked child can close its
-    /// copies.
-    #[pyo3(get)]
-    files: Vec<(u64, u64)>,
+    sockets: Vec<FileId>,
+    lock_file: Option<Arc<Mutex<FileId>>>,
     /// The address of the TCP listener, if there is one.
     listener: Option<SocketAddr>,
     /// The queue of the node's warnings.
@@ -124,21 +123,22 @@ impl Node {
             files.push(device_and_inode(listener.try_clone()?)?);
         }
         let listener = sockets.tcp().map(|_| sockets.local_addr());
-        let mut registration = None;
+        let mut discovery = None;
         if let Some(path) = options.folder {
             let raised = |error| os_error(py, error, &path.display().to_string());
             let folder = DiscoveryDir::open(&path).map_err(raised)?;
             let own = folder.enter(addr).map_err(raised)?;
-            node = folder.join(addr, node).map_err(raised)?;
-            files.push(device_and_inode(own.lock.try_clone()?)?);
-            registration = Some(own);
+            node = folder.clone().join(addr, node).map_err(raised)?;
+            discovery = Some(DiscoveryWatch::new(folder, own));
         }
-        let started = start(sockets, registration, node, to_log);
+        let lock_file = discovery.as_ref().map(|watch| Arc::clone(&watch.lock_file));
+        let started = start(sockets, discovery, node, to_log);
         let (handle, lifecycle) = started.map_err(arguments::start_error)?;
         Ok(Self {
             handle,
             first_addr: addr,
-            files,
+            sockets: files,
+            lock_file,
             listener,
             log: Py::new(py, log)?,
             lifecycle,
@@ -153,6 +153,17 @@ impl Node {
             true => self.handle.identity().socket_addr().to_string(),
             false => self.first_addr.to_string(),
         }
+    }
+
+    /// The sockets and the lock file, so that a forked child can close its copies.
+    #[getter]
+    fn files(&self) -> Vec<FileId> {
+        // In a forked child, the mutex may be held forever.
+        let lock_file = self
+            .lock_file
+            .as_ref()
+            .and_then(|file| Some(*file.try_lock().ok()?));
+        self.sockets.iter().copied().chain(lock_file).collect()
     }
 
     /// Returns whether `file` is a TCP connection that this node has accepted. A forked child must
@@ -227,14 +238,19 @@ impl Node {
         self.handle.set_tags(meta).map_err(meta_error)
     }
 
-    fn set_tag(&self, key: String, value: String) -> PyResult<()> {
+    fn update_tags(&self, changes: BTreeMap<String, Option<String>>) -> PyResult<()> {
         let _log = self.lifecycle.enter()?;
-        self.handle.set_tag(key, value).map_err(meta_error)
+        self.handle.update_tags(changes).map_err(meta_error)
     }
 
-    fn remove_tag(&self, key: &str) -> PyResult<()> {
+    fn add_seeds(&self, seeds: Vec<String>) -> PyResult<()> {
         let _log = self.lifecycle.enter()?;
-        self.handle.remove_tag(key).map_err(meta_error)
+        let seeds = address::seeds(&seeds, self.first_addr)?;
+        let names = seeds.iter().filter(|seed| seed.addr().is_none());
+        self.handle
+            .add_seeds(seeds.iter().filter_map(Seed::addr))
+            .and_then(|()| self.handle.add_seed_names(names.map(Seed::to_string)))
+            .map_err(|error| EndedError::new_err(error.to_string()))
     }
 
     fn listen(&self) -> PyResult<Listener> {
@@ -343,15 +359,14 @@ fn connection_addr(file: RawFd) -> Option<SocketAddr> {
     v4.or_else(|| local.as_sockaddr_in6().map(|addr| (*addr).into()))
 }
 
-fn device_and_inode(file: impl Into<OwnedFd>) -> io::Result<(u64, u64)> {
-    let found = File::from(file.into()).metadata()?;
-    Ok((found.dev(), found.ino()))
+fn device_and_inode(file: impl Into<OwnedFd>) -> io::Result<FileId> {
+    Ok(file_id(&File::from(file.into()).metadata()?))
 }
 
 /// Starts a node on a dedicated thread with its own tokio runtime.
 fn start(
     sockets: BoundSockets,
-    registration: Option<Registration>,
+    discovery: Option<DiscoveryWatch>,
     node: NodeConfig<NodeId, PostcardCodec>,
     log: Dispatch,
 ) -> io::Result<(Handle, Arc<Lifecycle>)> {
@@ -360,11 +375,13 @@ fn start(
         let _context = runtime.enter();
         with_default(&log, || spawn(register(sockets)?, node))?
     };
+    let discovery = discovery.map(|watch| watch.spawn(handle.clone(), log.clone()));
+    let discovery = discovery.transpose()?;
     let lifecycle = Arc::new(Lifecycle::new(log.downgrade()));
     let (own_handle, own_lifecycle) = (handle.clone(), Arc::clone(&lifecycle));
     let thread = thread::Builder::new().name("foca".to_owned());
     thread.spawn(move || {
-        let failure = with_default(&log, || run(&runtime, &own_handle, driver, registration));
+        let failure = with_default(&log, || run(&runtime, &own_handle, driver, discovery));
         let _ = own_lifecycle.failure.set(failure);
     })?;
     Ok((handle, lifecycle))
@@ -375,13 +392,15 @@ fn run(
     runtime: &Runtime,
     handle: &Handle,
     driver: JoinHandle<io::Result<()>>,
-    registration: Option<Registration>,
+    discovery: Option<WatchThread>,
 ) -> Option<String> {
     runtime.block_on(async {
         // Returns an error as soon as the node is no longer active.
         let _ = handle.wait_until(|_| false).await;
         // Unregister before the port is released, because an unrelated process may then bind it.
-        drop(registration);
+        if let Some(discovery) = discovery {
+            discovery.stop();
+        }
         let is_defunct = handle.status() == Status::Defunct;
         if is_defunct {
             handle.stop();

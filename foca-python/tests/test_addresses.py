@@ -106,3 +106,17 @@ with blocking.join("0.0.0.0:0", advertise="192.0.2.5:7000"):
 assert log.buffer[0].getMessage().startswith("nothing is encrypted or authenticated")
 """)
     assert program.wait(20) == 0
+
+
+def test_folder_follows_the_detected_address(host: Callable[[str], Program]) -> None:
+    program = host("""
+import subprocess, tempfile
+
+subprocess.run("ip route add default dev eth0".split(), check=True)
+with tempfile.TemporaryDirectory() as folder:
+    with blocking.join("0.0.0.0", seeds=["10.2.0.9"], folder=folder) as node:
+        subprocess.run("ip route add 10.2.0.0/24 dev eth1".split(), check=True)
+        while os.listdir(folder) != ["10.1.0.5:7946"]:
+            time.sleep(0.05)
+""")
+    assert program.wait(20) == 0

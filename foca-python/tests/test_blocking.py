@@ -11,7 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 from conftest import Program, history, started
-from foca_cluster import Member, blocking
+from foca_cluster import EndedError, Member, blocking
 
 ANY = "127.0.0.1:0"
 
@@ -133,3 +133,21 @@ def test_member_has_host_and_port() -> None:
     member = Member("[2001:db8::5]:7000")
     assert (member.host, member.port) == ("2001:db8::5", 7000)
     assert Member("10.0.0.5:7000").host == "10.0.0.5"
+
+
+def test_seeds_are_added_at_run_time() -> None:
+    with (
+        blocking.join("127.0.0.1:0", profile="local") as one,
+        blocking.join("127.0.0.1:0", profile="local") as two,
+        blocking.join("127.0.0.1:0", profile="local") as three,
+    ):
+        with pytest.raises(TypeError, match="list of addresses"):
+            one.add_seeds(two.addr)
+        for invalid in ["a b", "0.0.0.0", "[::1]:7000"]:
+            with pytest.raises(ValueError, match="seed "):
+                one.add_seeds([two.addr, invalid])
+        assert len(one.members) == 1
+        one.add_seeds(iter([two.addr, three.addr.replace("127.0.0.1", "localhost")]))
+        assert len(one.wait_for_members(3, timeout=20)) == 3
+    with pytest.raises(EndedError):
+        one.add_seeds([two.addr])

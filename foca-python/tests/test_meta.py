@@ -99,3 +99,13 @@ def test_node_without_metadata_sends_none() -> None:
         node.wait_for_members(2, timeout=10)
         time.sleep(0.5)
         assert node.stats()["meta_datagrams_sent"] == 0
+
+
+def test_several_tags_change_together_or_not_at_all() -> None:
+    with blocking.join("127.0.0.1:0", meta={"zone": "a", "role": "web"}) as node:
+        node.update_tags({"load": "7", "role": "db", "zone": None, "unset": None})
+        with pytest.raises(TypeError, match="text to text"):
+            node.update_tags({"role": None, "load": 8})  # type: ignore[dict-item]
+        with pytest.raises(ValueError, match="65,535 bytes"):
+            node.update_tags({"role": None, "load": "x" * 70_000})
+        assert node.members[0].meta == {"load": "7", "role": "db"}

@@ -68,9 +68,11 @@ def join(
             bound itself.
         seeds: members to join through, as ``"HOST"`` or ``"HOST:PORT"``. One reachable seed is
             enough. Seeds are retried until they are members, and host names are resolved on each
-            attempt, so nodes can start in any order. The list may include this node.
+            attempt, so nodes can start in any order. The list may include this node. A ``.local``
+            name works where the system resolves mDNS.
         folder: a directory for discovery on a single host, instead of ``seeds``. Each running node
-            keeps a file there. It is created if missing, and must not be writable by other users.
+            keeps a file there. Both are created whenever they are missing, and the directory must
+            not be writable by other users.
         cluster: the cluster name. Datagrams from other clusters are rejected. This guards against
             misconfiguration, not against attackers.
         secret: the shared secret that encrypts and authenticates all traffic. Generate one with
@@ -98,6 +100,7 @@ def join(
             Defaults to 1232.
         name: a unique name that is stable across restarts, such as the pod's host name.
         meta: metadata to replicate to all current and future members, such as ``{"zone": "a"}``.
+            The key ``name`` is the member name, so give a group of replicas another key.
         receive_meta: whether to receive the metadata of peers even without ``name`` and ``meta``.
             Pass ``False`` to save that traffic and memory.
         join_timeout: seconds to wait for a seed before the node logs a warning and becomes

@@ -63,9 +63,6 @@ def start(
     if not isinstance(addr, str):
         msg = f'addr must be an address such as "10.0.0.5:7000", not {addr!r}'
         raise TypeError(msg)
-    if seeds is None or isinstance(seeds, str):
-        msg = f'seeds must be a list of addresses such as ["10.0.0.5:7000"], not {seeds!r}'
-        raise TypeError(msg)
     if name is not None and not isinstance(name, str):
         msg = f"name must be text, not {name!r}"
         raise TypeError(msg)
@@ -74,7 +71,7 @@ def start(
     native = _native.Node(
         {
             "addr": addr,
-            "seeds": list(seeds),
+            "seeds": _checked_seeds(seeds),
             "folder": folder,
             "cluster": cluster,
             "secret": secret,
@@ -99,6 +96,13 @@ def start(
     _leave_on_worker_exit()
     threading.Thread(target=_forward_logs, args=(native.log,), daemon=True).start()
     return native
+
+
+def _checked_seeds(seeds: Iterable[str]) -> list[str]:
+    if seeds is None or isinstance(seeds, str):
+        msg = f'seeds must be a list of addresses such as ["10.0.0.5:7000"], not {seeds!r}'
+        raise TypeError(msg)
+    return list(seeds)
 
 
 def checked_meta(meta: Mapping[str, str]) -> dict[str, str]:
@@ -172,6 +176,16 @@ class RunningNode:
         """
         return self._native.unreachable_seeds
 
+    def add_seeds(self, seeds: Iterable[str]) -> None:
+        """Add seeds, which are contacted at once and then retried like those of ``join``.
+
+        Raises:
+            ValueError: if a seed is invalid. None is added then.
+            EndedError: if the node has stopped.
+
+        """
+        self._native.add_seeds(_checked_seeds(seeds))
+
     def ring(self, /, **tags: str) -> Ring:
         """Return the hash ring of the members that have all these tags in ``meta``.
 
@@ -207,9 +221,13 @@ class RunningNode:
         self._native.step_down()
 
     def set_meta(self, meta: Mapping[str, str]) -> None:
-        """Replace this node's metadata, keeping its name.
+        """Replace this node's metadata.
 
         Updates are coalesced: peers receive the latest value and may skip earlier ones.
+
+        The key ``name`` is the member name, and members with one name are one owner in a ring. The
+        ``name`` argument of ``join`` stays, and an attempt to change it logs a warning. Otherwise
+        this call replaces or removes the name like any other key.
 
         Raises:
             TypeError: if a key or a value is not a string.
@@ -220,13 +238,28 @@ class RunningNode:
         self._native.set_meta(checked_meta(meta))
 
     def set_tag(self, key: str, value: str) -> None:
-        """Set one key of this node's metadata, keeping the others. Raises like ``set_meta``."""
-        checked_meta({key: value})
-        self._native.set_tag(key, value)
+        """Set one key of this node's metadata, keeping the others.
+
+        See ``set_meta`` for the errors, and for the key ``name``, which is the member name.
+        """
+        self.update_tags(checked_meta({key: value}))
 
     def remove_tag(self, key: str) -> None:
-        """Remove one key of this node's metadata, if it is set. Raises like ``set_meta``."""
-        self._native.remove_tag(key)
+        """Remove one key of this node's metadata, if it is set.
+
+        See ``set_meta`` for the errors, and for the key ``name``, which is the member name.
+        """
+        self.update_tags({key: None})
+
+    def update_tags(self, changes: Mapping[str, str | None]) -> None:
+        """Set the keys with a value and remove those with ``None``, atomically, keeping the others.
+
+        Every call of a setter encodes all keys, so one call is also cheaper than several. See
+        ``set_meta`` for the errors, and for the key ``name``, which is the member name.
+        """
+        changes = dict(changes)
+        checked_meta({key: "" if value is None else value for key, value in changes.items()})
+        self._native.update_tags(changes)
 
     def send_event(self, name: str, payload: bytes | str = b"") -> None:
         """Broadcast a user event to all current members, including this node.
