@@ -34,6 +34,11 @@ pub(super) struct Outbound<S> {
     /// The latest overdue request on a connection that existed before it. Whatever broke that
     /// connection may have broken the others too.
     unanswered: Option<Request>,
+    /// The peer of the latest such request, even if it has responded since.
+    last_silent: Option<SocketAddr>,
+    /// Peers that have cast doubt while others responded, and so cast no more. Newest first, and at
+    /// most `outbound_max`.
+    exempt: VecDeque<SocketAddr>,
     /// A lower bound on the time at which the next timeout expires.
     deadline: Option<Instant>,
     dial_error_log: LogThrottle,
@@ -55,6 +60,8 @@ impl<S: Stream> Outbound<S> {
             waiting: VecDeque::new(),
             refused: VecDeque::new(),
             unanswered: None,
+            last_silent: None,
+            exempt: VecDeque::new(),
             deadline: None,
             dial_error_log: LogThrottle::new(1),
             limits,
@@ -133,6 +140,16 @@ impl<S: Stream> Outbound<S> {
     }
 
     pub(super) fn handle_round_trip(&mut self, now: Instant, to: SocketAddr, step: RoundTrip) {
+        if step == RoundTrip::Completed {
+            // The last silent peer stays exempt when it responds, because it may be flapping.
+            let last = self.last_silent;
+            self.exempt
+                .retain(|peer| *peer != to && Some(*peer) != last);
+            if let Some(last) = last {
+                self.exempt.push_front(last);
+            }
+            self.exempt.truncate(self.limits.outbound_max);
+        }
         let Some(peer) = self.peers.iter_mut().find(|peer| peer.addr == to) else {
             return;
         };
@@ -174,11 +191,16 @@ impl<S: Stream> Outbound<S> {
     fn close_if_broken(&mut self, now: Instant, to: SocketAddr) {
         let overdue = self.peers.iter().filter_map(|peer| {
             let request = peer.overdue_request(now)?;
-            (peer.dialled_at < request.sent_at).then_some(request)
+            let is_doubt = peer.dialled_at < request.sent_at && !self.exempt.contains(&peer.addr);
+            is_doubt.then_some(request)
         });
         self.unanswered = overdue
             .chain(self.unanswered)
             .max_by_key(|request| request.sent_at);
+        self.last_silent = self
+            .unanswered
+            .map(|request| request.to)
+            .or(self.last_silent);
         // A dial or a blocked write has its own timeout.
         let Some(index) = self
             .position(to)

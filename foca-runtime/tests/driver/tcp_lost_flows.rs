@@ -1,8 +1,9 @@
-//! Clusters on TCP behind a firewall that forgets its flows, in virtual time.
+//! Clusters on TCP whose flows are lost or reset and whose members pause, in virtual time.
 //!
 //! Writes to a forgotten flow succeed forever, as they do behind a sidecar proxy.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::future::Future as _;
 use std::io;
 use std::net::SocketAddr;
@@ -18,6 +19,8 @@ use foca_runtime::tcp::{Limits, Network, Stream, Tcp};
 use foca_runtime::testing::Heard;
 use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
 use foca_runtime::{Config, Driver, Event, NodeConfig, NodeId, PostcardCodec, start};
+use proptest::prelude::RngExt as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use crate::sim::{MemberEvent, MemberHandle, Net};
 
@@ -52,11 +55,38 @@ impl TimeSource for Time {
     }
 }
 
+#[derive(Clone, Copy, Default, Eq, PartialEq)]
+enum FlowState {
+    #[default]
+    Open,
+    Lost,
+    Reset,
+}
+
 /// The firewall's entry for one connection.
 struct Flow {
     from: SocketAddr,
     to: SocketAddr,
-    is_lost: Rc<Cell<bool>>,
+    state: Rc<Cell<FlowState>>,
+}
+
+impl Flow {
+    fn involves(&self, n: u16) -> bool {
+        [self.from, self.to].contains(&Net::addr(n))
+    }
+}
+
+/// A lasting fault of one member.
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Pause,
+    /// It runs about once a second, so many of its responses are late.
+    Slow,
+    /// All its flows are lost, new ones too.
+    Outage,
+    /// Its flows are lost about every two seconds.
+    Loss,
+    Resets,
 }
 
 struct FirewalledNetwork {
@@ -66,7 +96,7 @@ struct FirewalledNetwork {
 
 struct FirewalledStream {
     stream: MemoryStream,
-    is_lost: Rc<Cell<bool>>,
+    state: Rc<Cell<FlowState>>,
 }
 
 impl Network for FirewalledNetwork {
@@ -81,20 +111,20 @@ impl Network for FirewalledNetwork {
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<(FirewalledStream, SocketAddr)>> {
         self.network.poll_accept(cx).map_ok(|(stream, from)| {
-            let is_lost = Rc::default();
-            (FirewalledStream { stream, is_lost }, from)
+            let state = Rc::default();
+            (FirewalledStream { stream, state }, from)
         })
     }
 
     fn dial(&mut self, to: SocketAddr) -> io::Result<FirewalledStream> {
         let stream = self.network.dial(to)?;
-        let is_lost = Rc::default();
+        let state = Rc::default();
         self.flows.borrow_mut().push(Flow {
             from: self.local_addr(),
             to,
-            is_lost: Rc::clone(&is_lost),
+            state: Rc::clone(&state),
         });
-        Ok(FirewalledStream { stream, is_lost })
+        Ok(FirewalledStream { stream, state })
     }
 }
 
@@ -104,16 +134,18 @@ impl Stream for FirewalledStream {
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<io::Result<usize>> {
-        match self.is_lost.get() {
-            true => Poll::Pending,
-            false => self.stream.poll_read(cx, buf),
+        match self.state.get() {
+            FlowState::Open => self.stream.poll_read(cx, buf),
+            FlowState::Lost => Poll::Pending,
+            FlowState::Reset => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
         }
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        match self.is_lost.get() {
-            true => Poll::Ready(Ok(buf.len())),
-            false => self.stream.poll_write(cx, buf),
+        match self.state.get() {
+            FlowState::Open => self.stream.poll_write(cx, buf),
+            FlowState::Lost => Poll::Ready(Ok(buf.len())),
+            FlowState::Reset => Poll::Ready(Err(io::ErrorKind::BrokenPipe.into())),
         }
     }
 }
@@ -126,15 +158,20 @@ struct Cluster {
     streams: Streams,
     flows: Rc<RefCell<Vec<Flow>>>,
     members: Vec<(MemberHandle, TcpDriver)>,
+    paused: Vec<u16>,
 }
 
 impl Cluster {
-    /// Starts `size` members, and runs them until the gossip about their joins has ended.
     fn start(size: u16, seed: u64) -> Self {
+        Self::with_config(size, seed, &Config::lan())
+    }
+
+    /// Starts `size` members, and runs them until the gossip about their joins has ended.
+    fn with_config(size: u16, seed: u64, config: &Config) -> Self {
         let mut cluster = Self::default();
         for n in 0..size {
             let config = NodeConfig::new(NodeId::new(Net::addr(n), 1), PostcardCodec)
-                .config(Config::lan())
+                .config(config.clone())
                 .broadcasts(Heard::default())
                 .seeds([Net::addr(0)])
                 .random_seed(1_000 * seed + u64::from(n));
@@ -159,8 +196,8 @@ impl Cluster {
         let cx = &mut Context::from_waker(Waker::noop());
         let end = self.time.now() + duration;
         while self.time.now() < end {
-            for (_, driver) in &mut self.members {
-                assert!(Pin::new(driver).poll(cx).is_pending());
+            for (n, (_, driver)) in (0..).zip(&mut self.members) {
+                assert!(self.paused.contains(&n) || Pin::new(driver).poll(cx).is_pending());
             }
             self.streams.deliver();
             self.time
@@ -169,14 +206,28 @@ impl Cluster {
         }
     }
 
-    fn lose_flows(&self, is_lost: impl Fn(&Flow) -> bool) {
-        for flow in self.flows.borrow().iter().filter(|flow| is_lost(flow)) {
-            flow.is_lost.set(true);
+    fn set_flows(&self, state: FlowState, is_affected: impl Fn(&Flow) -> bool) {
+        for flow in self.flows.borrow().iter().filter(|flow| is_affected(flow)) {
+            flow.state.set(state);
         }
     }
 
     fn lose_flows_of(&self, n: u16) {
-        self.lose_flows(|flow| [flow.from, flow.to].contains(&Net::addr(n)));
+        self.set_flows(FlowState::Lost, |flow| flow.involves(n));
+    }
+
+    /// Applies one step's worth of `fault` to member `n`.
+    fn inject(&mut self, fault: Fault, n: u16, rng: &mut TestRng) {
+        match fault {
+            Fault::Pause => self.paused.push(n),
+            Fault::Slow if rng.random_ratio(19, 20) => self.paused.push(n),
+            Fault::Outage => self.lose_flows_of(n),
+            Fault::Loss if rng.random_ratio(1, 40) => self.lose_flows_of(n),
+            Fault::Resets if rng.random_ratio(1, 4) => {
+                self.set_flows(FlowState::Reset, |flow| flow.involves(n));
+            }
+            Fault::Slow | Fault::Loss | Fault::Resets => {}
+        }
     }
 
     fn is_whole(&self) -> bool {
@@ -215,9 +266,9 @@ fn member_whose_flows_are_lost_is_not_declared_down() {
 fn single_lost_flow_is_replaced_once() {
     let mut cluster = Cluster::start(3, 1);
     let is_affected = |flow: &Flow| flow.from == Net::addr(1) && flow.to == Net::addr(2);
-    cluster.lose_flows(is_affected);
+    cluster.set_flows(FlowState::Lost, is_affected);
     cluster.run(8 * SECOND);
-    let is_replacement = |flow: &Flow| is_affected(flow) && !flow.is_lost.get();
+    let is_replacement = |flow: &Flow| is_affected(flow) && flow.state.get() == FlowState::Open;
     assert!(cluster.flows.borrow().iter().any(is_replacement));
     let dials = cluster.dials();
     cluster.run(20 * SECOND);
@@ -243,4 +294,60 @@ fn healthy_connections_are_kept() {
     let mut cluster = Cluster::start(3, 1);
     cluster.run(30 * SECOND);
     assert_eq!(cluster.dials(), 3 * 2);
+}
+
+/// Gives each of the last members one of the `faults` for 40 s. Returns how often the most affected
+/// connection between the others was dialled again.
+fn redials_max(faults: &[Fault], seed: u8) -> usize {
+    let rng = &mut TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
+    let healthy = rng.random_range(3..8);
+    let size = healthy + faults.len() as u16;
+    let config = Config::lan().with(|settings| settings.pause_tolerance = 120 * SECOND);
+    let mut cluster = Cluster::with_config(size, seed.into(), &config.expect("valid"));
+    cluster.run(SECOND * size.into());
+    let before = cluster.dials();
+    for _ in 0..800 {
+        for (n, fault) in (healthy..).zip(faults) {
+            cluster.inject(*fault, n, rng);
+        }
+        cluster.run(STEP);
+        cluster.paused.clear();
+    }
+    cluster.run(10 * SECOND);
+    assert_eq!(cluster.downs(), [], "{faults:?}, seed {seed}");
+    let mut redials = BTreeMap::<_, usize>::new();
+    for flow in &cluster.flows.borrow()[before..] {
+        if !(healthy..size).any(|n| flow.involves(n)) {
+            *redials.entry((flow.from, flow.to)).or_default() += 1;
+        }
+    }
+    redials.into_values().max().unwrap_or(0)
+}
+
+#[test]
+fn healthy_connections_are_dialled_again_at_most_twice_per_fault() {
+    use Fault::{Loss, Outage, Pause, Resets, Slow};
+
+    let mut seed = 0;
+    for first in [Pause, Slow, Outage, Loss, Resets] {
+        for faults in [&[first][..], &[first, Pause], &[first, Outage]] {
+            seed += 1;
+            let redials = redials_max(faults, seed);
+            let limit = 2 * faults.len();
+            assert!(redials <= limit, "{faults:?}, seed {seed}: {redials}");
+        }
+    }
+}
+
+/// Earlier faults must not use up the doubt that a later one needs.
+#[test]
+fn flows_that_are_lost_repeatedly_cause_no_down() {
+    for (size, seed) in [(3, 1), (5, 2), (10, 3)] {
+        let mut cluster = Cluster::start(size, seed);
+        for round in 0..6 {
+            cluster.lose_flows_of(1);
+            cluster.run(12 * SECOND);
+            assert_eq!(cluster.downs(), [], "{size} members, round {round}");
+        }
+    }
 }
