@@ -47,7 +47,8 @@ impl<T: Types> Machine<T> {
                 changed |= self.handle_local_record(now, &update, Source::Reported(accuser));
             }
         }
-        if !has_record && wire == Wire::Foca2 {
+        // The record may not fit in a `Native` response to our short `Foca2` request.
+        if !has_record && (wire == Wire::Foca2 || self.config.wire() == Wire::Foca2) {
             changed = self.refute_blindly(now);
         }
         if changed

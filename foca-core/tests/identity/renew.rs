@@ -3,7 +3,9 @@
 use crate::support;
 
 use foca_codec::PostcardCodec;
-use foca_core::{Codec, Config, Event, Identity, Instant, Member, Message, Reject, State, Status};
+use foca_core::{
+    Accept, Codec, Config, Event, Identity, Instant, Member, Message, Reject, State, Status, Wire,
+};
 use support::wire::{Packet, packet, receive, sent};
 use support::{
     Id, Node, VarLenId, addr, at, both_wires, drain_events, id, id_gen, member, node,
@@ -140,6 +142,18 @@ fn bare_turn_undead_is_rate_limited() {
         "expected one per 3 s suspicion timeout"
     );
     assert_eq!(node.status(), Status::Joined);
+}
+
+/// With short identities, three times a `Foca2` request leaves a `Native` response no room for the
+/// record.
+/// Rule: REF-8
+#[test]
+fn bare_native_turn_undead_renews_a_foca2_member() {
+    let config = foca2().with(|settings| settings.accept = Accept::Both);
+    let mut node = joined(config.expect("valid config"));
+    let turn_undead = packet(id(1), id(0), Message::TurnUndead { echo: 0 });
+    let verdict = node.handle_datagram(NOW, &turn_undead.bytes(Wire::Native));
+    assert_eq!((verdict, node.identity()), (Ok(()), &id_gen(0, 1)));
 }
 
 /// The node becomes defunct if `renew` returns anything but a later generation of the same address.
