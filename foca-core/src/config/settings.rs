@@ -118,6 +118,8 @@ pub struct Settings {
     ///   (`gossip_postponed`).
     /// - Announces, responses to joining or down members, and anti-entropy messages are dropped
     ///   while the budget is below `datagram_bytes_max` (`datagrams_withheld`).
+    ///
+    /// If probes and acks alone use up the budget for 15 seconds, it is refilled once.
     #[doc(alias = "rate limit")]
     pub bytes_per_second_max: Option<NonZeroU32>,
     /// Enables extension protocols between members, such as `foca-meta`.

@@ -144,7 +144,7 @@ impl<T: Types> Machine<T> {
             return None;
         }
         let len = prefix + header + content + suffix;
-        self.gossip.on_sent(now, len);
+        self.gossip.on_sent(now, &self.config, len);
         self.detector.last_request = None;
         self.stats.datagrams_sent += 1;
         self.stats.bytes_sent += len as u64;

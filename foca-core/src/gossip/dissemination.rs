@@ -1,10 +1,15 @@
 //! Gossip state and the outbound rate limit.
 
+use core::time::Duration;
+
 use crate::gossip::broadcasts::BroadcastQueue;
 use crate::gossip::discovery::Discovery;
 use crate::gossip::pacer::Pacer;
 use crate::{Config, Instant};
 use foca_base::token_bucket::TokenBucket;
+
+/// How long probes and acks may use up the rate limit before it is refilled for other datagrams.
+const STARVATION_MAX: Duration = Duration::from_secs(15);
 
 /// Gossip pacing, the outbound rate limit, custom broadcasts and discovery backoff.
 ///
@@ -14,6 +19,8 @@ pub(crate) struct Dissemination<K> {
     pub(crate) pacer: Pacer,
     /// Enforces `bytes_per_second_max`.
     rate_limit: TokenBucket,
+    /// When a datagram last found room in `rate_limit`.
+    had_room_at: Instant,
     pub(crate) broadcasts: BroadcastQueue<K>,
     pub(crate) discovery: Discovery,
 }
@@ -23,6 +30,7 @@ impl<K: PartialOrd> Dissemination<K> {
         Self {
             pacer: Pacer::default(),
             rate_limit: TokenBucket::new(config.bytes_per_second_max),
+            had_room_at: Instant::ZERO,
             broadcasts: BroadcastQueue::new(),
             discovery: Discovery::new(config),
         }
@@ -36,8 +44,15 @@ impl<K: PartialOrd> Dissemination<K> {
     }
 
     /// Charges a sent datagram to the rate limit.
-    pub(crate) fn on_sent(&mut self, now: Instant, bytes: usize) {
+    pub(crate) fn on_sent(&mut self, now: Instant, config: &Config, bytes: usize) {
+        if self.has_room(now, config) {
+            self.had_room_at = now;
+        }
         self.rate_limit.charge(now.as_micros(), bytes);
+        // Members that know only this node probe it every period, until it tells them of others.
+        if self.had_room_at + STARVATION_MAX <= now {
+            self.rate_limit = TokenBucket::new(config.bytes_per_second_max);
+        }
     }
 
     /// Returns whether the rate limit allows a full-size datagram.

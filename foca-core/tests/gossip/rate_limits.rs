@@ -229,14 +229,34 @@ fn flooded(config: &Config) -> (Fixture, Vec<Sent>) {
     fixture
         .node
         .merge(fixture.now, BACKLOG.map(|n| member(n, 0, State::Down)));
+    let log = flood(&mut fixture, 10);
+    (fixture, log)
+}
+
+fn flood(fixture: &mut Fixture, seconds: u32) -> Vec<Sent> {
     let mut log = Vec::new();
-    for _ in 0..100 {
+    for _ in 0..10 * seconds {
         for n in 1..=OTHERS {
             assert_eq!(fixture.deliver(n, Message::Ping { number: 1 }), Ok(()));
         }
-        log.extend(advance(&mut fixture, millis(100)));
+        log.extend(advance(fixture, millis(100)));
     }
-    (fixture, log)
+    log
+}
+
+/// Members that know only their seed keep probing it until it can tell them of each other.
+/// Rule: SCALE-6
+#[test]
+fn acks_do_not_starve_updates_forever() {
+    for config in on_both_wires(&Config::lan()) {
+        let (mut fixture, _) = flooded(&config);
+        for _ in 0..3 {
+            let log = flood(&mut fixture, 15);
+            let with_updates = log.iter().filter(|sent| !sent.is_bare());
+            let update_bytes: u64 = with_updates.map(|sent| sent.bytes).sum();
+            assert!((1..=TIGHT.into()).contains(&update_bytes), "{update_bytes}");
+        }
+    }
 }
 
 /// Pings and acks bypass the rate limit, but then carry no updates.

@@ -47,7 +47,38 @@ pub use trace::{Ledger, Process};
 
 #[cfg(test)]
 mod tests {
+    use foca_core::Config;
+
     use super::*;
+
+    /// Runs the plan of `check --fast --seed SEED --nodes NODES`.
+    fn assert_fast_seed_passes(seed: u64, nodes: u16) {
+        let selection = Selection {
+            nodes: Some(nodes),
+            ..Selection::default()
+        };
+        let plan = Plan::with_preset(seed, NODES_MAX, &selection, Some(Config::fast()));
+        assert_eq!(run(&plan, &unmutated).violations, [], "seed {seed}");
+    }
+
+    #[test]
+    fn thirty_seeds_of_the_fast_preset_violate_no_rule() {
+        for seed in 2_000..2_030 {
+            assert_fast_seed_passes(seed, 3 + seed as u16 % 20);
+        }
+    }
+
+    /// Members that know only the seeds probe them so often that acks use up their rate limit.
+    #[test]
+    fn cluster_forms_through_rate_limited_seeds() {
+        assert_fast_seed_passes(7_500_086, 147);
+    }
+
+    /// A member that speaks `Native` lists one that speaks `Foca2` as down, and no other does.
+    #[test]
+    fn member_learns_that_it_is_down_during_a_migration() {
+        assert_fast_seed_passes(7_500_021, 65);
+    }
 
     #[test]
     fn thirty_seeds_violate_no_rule() {
