@@ -13,6 +13,9 @@ use crate::check::Plan;
 /// the election record and a fixed overhead.
 const CHANGE_BYTES: usize = 350;
 
+/// How many times the limit on changes the limit on responses must be.
+const RESPONSES_PER_CHANGE: u32 = 8;
+
 /// The members that change their tags at every tick, and the rate limit of all members.
 #[derive(Debug, Default)]
 pub(super) struct Load {
@@ -30,6 +33,9 @@ impl Load {
         let rate = per_period * 1_000 / plan.config.probe_period.as_millis() as u32;
         let mut settings = MetaSettings::default();
         settings.spread_bytes_per_second = NonZeroU32::new(rate).expect("not zero");
+        // Keep the ratio of the defaults, or a member that relays for others drops their requests.
+        let responses = NonZeroU32::new(rate * RESPONSES_PER_CHANGE).expect("not zero");
+        settings.answers_bytes_per_second = settings.answers_bytes_per_second.max(responses);
         let writer = rng.below(plan.nodes.into()) as u16;
         let (writers, percent) = match rng.below(2) {
             0 => (writer..writer + 1, 60),
