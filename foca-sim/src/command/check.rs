@@ -9,10 +9,12 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use foca_core::Config;
+use foca_sim::Link;
 use foca_sim::check::{
     Feature, NODES_MAX, Outcome as ProtocolOutcome, Plan, Rule, Selection, Shrunk, check,
     shrink_with, unmutated,
 };
+use foca_sim::scenario::Span;
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
 use serde_json::json;
@@ -25,7 +27,7 @@ use super::table::counted;
 pub(crate) struct Args {
     /// Check the runtime instead of the protocol: elections, readiness, graceful leave, events and
     /// queries
-    #[arg(long, conflicts_with = "coverage")]
+    #[arg(long)]
     runtime: bool,
     /// Check that a healthy majority makes progress while the other members' faults and the
     /// metadata load never end
@@ -34,6 +36,9 @@ pub(crate) struct Args {
     /// Use the `fast` preset in every run
     #[arg(long)]
     fast: bool,
+    /// Split every cluster into regions with this round trip between them (e.g. `40ms`)
+    #[arg(long, value_name = "DURATION")]
+    round_trip: Option<Span>,
     /// Number of seeds to run
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: u64,
@@ -65,7 +70,7 @@ pub(crate) struct Args {
     /// Print each seed's plan to stderr before running it
     #[arg(long)]
     show: bool,
-    /// Print how often each feature, fault and rare event occurred
+    /// Print how often each feature, fault, rare event and kind of deployment occurred
     #[arg(long)]
     coverage: bool,
     /// Print the event log of failing runs
@@ -156,14 +161,19 @@ impl Args {
 
     fn plan(&self, seed: u64, selection: &Selection) -> Plan {
         let preset = self.fast.then(Config::fast);
-        if self.liveness {
+        let mut plan = if self.liveness {
             foca_sim::check::runtime::liveness::plan(seed, self.nodes_max(), selection, preset)
         } else if self.runtime {
             let config = preset.unwrap_or_else(Config::lan);
             foca_sim::check::runtime::plan_with(config, seed, self.nodes_max(), selection)
         } else {
             Plan::with_preset(seed, self.nodes_max(), selection, preset)
+        };
+        if let Some(Span(round_trip)) = self.round_trip {
+            plan.features.insert(Feature::Regions);
+            plan.between_regions = (round_trip / 2).saturating_sub(*Link::default().latency.end());
         }
+        plan
     }
 
     /// Runs `check` on the plan of each seed in parallel, and returns the outcomes in seed order.
@@ -329,6 +339,9 @@ impl Args {
         }
         if self.fast {
             command += " --fast";
+        }
+        if let Some(round_trip) = self.round_trip {
+            command += &format!(" --round-trip {round_trip}");
         }
         if let Some(nodes_max) = self.nodes_max {
             command += &format!(" --nodes-max {nodes_max}");
@@ -496,7 +509,7 @@ mod tests {
 
     #[test]
     fn replay_command_parses_to_the_same_plan() {
-        let given = parsed("foca-sim check --seed 7 --nodes-max 90 --fast");
+        let given = parsed("foca-sim check --seed 7 --nodes-max 90 --fast --round-trip 40ms");
         let shorter = |keep: Option<&[(usize, u32)]>| Selection {
             nodes: Some(5),
             without: BTreeSet::from([Feature::ALL[0].0, Feature::ALL[3].0]),
@@ -507,6 +520,7 @@ mod tests {
             let read = parsed(&given.replay(7, 5, &wanted));
             assert_eq!((read.seed, read.nodes_max), (Some(7), Some(90)));
             assert_eq!(selection(&read), wanted);
+            assert_eq!(read.plan(7, &wanted).between_regions.as_millis(), 18);
             assert_eq!(read.plan(7, &wanted).config.probe_period.as_millis(), 100);
         }
     }

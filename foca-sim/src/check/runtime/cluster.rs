@@ -11,12 +11,13 @@ use foca_sim_network::random::Dice;
 
 use super::invariant::{Invariant, Violation};
 use super::load::Load;
-use super::process::{Endpoint, Flag, Process, host_addr};
+use super::process::{Endpoint, Job, Process, host_addr};
 use super::roster::Replicas;
-use crate::Network;
-use crate::check::process_faults::ProcessFaults;
+use super::world::{MAIN, World};
+use crate::check::process_faults::{ProcessFault, ProcessFaults};
 use crate::check::{Feature, Plan};
 use crate::levels::DriverMachine;
+use crate::{Link, Network};
 
 /// The wall clock at the start of a run, in milliseconds since the Unix epoch.
 const EPOCH_MILLIS: u64 = 1_800_000_000_000;
@@ -29,6 +30,9 @@ const SEEDS_MAX: u16 = 5;
 
 /// The initial processes start at random times within this window.
 pub(super) const START_WINDOW: Duration = Duration::from_millis(1_500);
+
+/// Maximum number of processes that have a large value at the same time.
+const BULK_HOLDERS_MAX: usize = 2;
 
 /// The agent's default timeout for a graceful leave.
 pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -45,22 +49,16 @@ pub(super) enum ProcessState {
     Crashed,
 }
 
-/// The leader election API that the applications of a run use.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum ElectionApi {
-    /// Applications poll `leading` and call `step_down`. The external store that leaders write to
-    /// compares only fencing tokens, and ignores which process holds a token.
-    Polling,
-    /// Applications use an `Election` that requires this quorum.
-    Election { quorum: usize },
-}
-
 pub(super) struct Cluster<'a> {
     pub(super) plan: &'a Plan,
     pub(super) network: Network<Endpoint>,
     pub(super) process_faults: ProcessFaults<SocketAddr>,
     pub(super) rng: Dice,
-    pub(super) election_api: ElectionApi,
+    pub(super) world: World,
+    /// The names of what has happened in the run, for the coverage report.
+    pub(super) covered: BTreeSet<&'static str>,
+    /// The hosts on which a process that had led has exited.
+    pub(super) exited_leaders: BTreeSet<u16>,
     /// Running processes, by host.
     pub(super) processes: BTreeMap<u16, Process>,
     /// The state of every process so far, indexed by process number.
@@ -88,26 +86,21 @@ pub(super) struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    pub(super) fn new(plan: &'a Plan) -> Self {
+    pub(super) fn new(plan: &'a Plan, world: World) -> Self {
         let mut rng = Dice::new(plan.seed).aside(1);
-        let election_api = match rng.below(3) {
-            0 => ElectionApi::Polling,
-            1 => ElectionApi::Election { quorum: 1 },
-            _ => ElectionApi::Election {
-                quorum: usize::from(plan.nodes) / 2 + 1,
-            },
-        };
         let pause_tolerance = Duration::from_secs([0, 0, 3, 10][rng.below(4) as usize]);
-        Self {
+        let mut cluster = Self {
             plan,
-            network: Network::new(plan.seed).with_link(plan.link.clone()),
+            network: Network::new(plan.seed),
             process_faults: ProcessFaults::default(),
             padding: [0, 0, 200, 3_000][rng.below(4) as usize],
             load: Load::default(),
             resets_clocks: false,
             pause_tolerance: pause_tolerance.max(plan.config.pause_tolerance),
             rng,
-            election_api,
+            world,
+            covered: BTreeSet::new(),
+            exited_leaders: BTreeSet::new(),
             processes: BTreeMap::new(),
             process_states: Vec::new(),
             moves: BTreeMap::new(),
@@ -117,6 +110,23 @@ impl<'a> Cluster<'a> {
             declared_down: Vec::new(),
             violations: Vec::new(),
             log: Vec::new(),
+        };
+        cluster.set_link(&plan.link);
+        cluster
+    }
+
+    /// Applies `link` to all paths, and adds the distance to those between regions.
+    pub(super) fn set_link(&mut self, link: &Link) {
+        let distance = self.plan.between_regions;
+        let far = Link {
+            latency: *link.latency.start() + distance..=*link.latency.end() + distance,
+            ..link.clone()
+        };
+        self.network.set_link(link.clone());
+        for from in 0..self.world.regions {
+            for to in (0..self.world.regions).filter(|to| *to != from) {
+                self.network.set_link_between(from, to, far.clone());
+            }
         }
     }
 
@@ -133,11 +143,9 @@ impl<'a> Cluster<'a> {
         EPOCH_MILLIS + self.now().as_micros() / 1_000
     }
 
+    /// Returns the quorum of the main election.
     pub(super) fn quorum(&self) -> usize {
-        match self.election_api {
-            ElectionApi::Polling => 1,
-            ElectionApi::Election { quorum } => quorum,
-        }
+        self.world.main().quorum
     }
 
     fn padding_of(&self, host: u16) -> usize {
@@ -146,7 +154,8 @@ impl<'a> Cluster<'a> {
 
     /// Returns the longest time for which the rate limit may delay a change on `host`.
     pub(super) fn delay_max(&self, host: u16) -> Duration {
-        self.load.delay_max(self.plan.nodes, self.padding_of(host))
+        let bytes = self.padding_of(host) + self.world.bulk;
+        self.load.delay_max(self.plan.nodes, bytes)
     }
 
     /// Starts a process on `host` with the default seeds.
@@ -182,18 +191,11 @@ impl<'a> Cluster<'a> {
                     .take()
                     .unwrap_or_else(|| format!("host-{host}")),
             )
-            .tags(tags(number, is_candidate, 0, self.padding_of(host)));
+            .tags(self.tags(host, number, is_candidate, 0));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
         let node = driver.handle().clone();
-        let election = match self.election_api {
-            ElectionApi::Polling => {
-                let _ = node.leading(super::process::is_candidate);
-                None
-            }
-            ElectionApi::Election { quorum } => {
-                Some(node.election(super::process::is_candidate).quorum(quorum))
-            }
-        };
+        let elections = self.world.elections_of(host);
+        let jobs = elections.map(|election| (election, Job::join(&node, &self.world, election)));
         let process = Process {
             number,
             addr,
@@ -201,11 +203,9 @@ impl<'a> Cluster<'a> {
             is_ready: false,
             is_candidate,
             replaced_at: Vec::new(),
-            election,
-            election_changed: Flag::raised(),
-            named: None,
-            leads: false,
-            has_written: false,
+            bulk: String::new(),
+            jobs: jobs.collect(),
+            has_led: false,
             updates: node.watch(),
             replicas: Replicas::default(),
             events: node.user_events(),
@@ -215,8 +215,13 @@ impl<'a> Cluster<'a> {
             leaving: None,
             node,
         };
-        let mtu = usize::MAX;
-        self.network.insert(addr, Endpoint { driver, mtu });
+        let endpoint = Endpoint {
+            driver,
+            mtu: usize::MAX,
+            sent: BTreeMap::new(),
+        };
+        self.network.set_place(&addr, host % self.world.regions);
+        self.network.insert(addr, endpoint);
         self.processes.insert(host, process);
         self.process_states.push(ProcessState::Running);
         self.note(format!("{host} starts as {addr}#{generation}"));
@@ -237,23 +242,72 @@ impl<'a> Cluster<'a> {
 
     /// Updates the metadata tags of the process on `host`, and increments its `version` tag.
     pub(super) fn retag(&mut self, host: u16, is_candidate: bool) {
-        let padding = self.padding_of(host);
         let now = self.now();
-        if self.processes[&host].is_candidate != is_candidate {
-            self.note(format!("{host} is a candidate: {is_candidate}"));
-        }
-        self.call(host, |process, node| {
-            let next = tags(
-                process.number,
-                is_candidate,
-                process.replaced_at.len() + 1,
-                padding,
+        let process = &self.processes[&host];
+        let version = process.replaced_at.len() + 1;
+        let mut tags = self.tags(host, process.number, is_candidate, version);
+        let mut bulk = process.bulk.clone();
+        if process.is_candidate != is_candidate {
+            // Few members have one at a time, or joins would miss their time limits.
+            let holders = self
+                .processes
+                .values()
+                .filter(|other| !other.bulk.is_empty());
+            let gains_bulk = is_candidate && holders.count() < BULK_HOLDERS_MAX;
+            bulk = letters(
+                now.as_micros(),
+                if gains_bulk { self.world.bulk } else { 0 },
             );
-            if node.set_tags(next).is_ok() {
+            self.note(format!(
+                "{host} is a candidate: {is_candidate}, with {} bytes",
+                bulk.len()
+            ));
+        }
+        tags.push(("shards", bulk.clone()));
+        self.call(host, |process, node| {
+            if node.set_tags(tags).is_ok() {
                 process.replaced_at.push(now);
                 process.is_candidate = is_candidate;
+                process.bulk = bulk;
             }
         });
+    }
+
+    /// Returns a process's tags. Those that change with each `version` are at both ends of the
+    /// value.
+    fn tags(
+        &self,
+        host: u16,
+        process: usize,
+        is_candidate: bool,
+        version: usize,
+    ) -> Vec<(&'static str, String)> {
+        let role = if is_candidate { "worker" } else { "web" };
+        let elections = self.world.elections_of(host).map(|index| index.to_string());
+        // Some versions replace the padding too, so that whole values and patches alternate.
+        let period = [1, 4, 64, usize::MAX][process % 4];
+        vec![
+            ("changes", "+".repeat(version % 3)),
+            ("elections", elections.collect()),
+            ("process", process.to_string()),
+            ("role", role.to_owned()),
+            ("version", version.to_string()),
+            (
+                "padding",
+                letters((version / period) as u64, self.padding_of(host)),
+            ),
+        ]
+    }
+
+    /// Pauses the process on `host` until the fault with this index is resumed.
+    pub(super) fn pause(&mut self, index: usize, host: u16) {
+        let addr = self.addr(host);
+        self.process_faults
+            .start(&mut self.network, index, addr, ProcessFault::Paused);
+    }
+
+    pub(super) fn resume(&mut self, index: usize) {
+        self.process_faults.end(&mut self.network, index);
     }
 
     /// Starts a graceful leave. The process exits when it completes.
@@ -294,6 +348,7 @@ impl<'a> Cluster<'a> {
             return;
         };
         self.process_faults.clear(process.addr);
+        self.exited_leaders.extend(process.has_led.then_some(host));
         let generation = self.last_generations.entry(process.addr).or_default();
         *generation = process.node.identity().generation().max(*generation);
         match self.rng.below(2) {
@@ -334,6 +389,27 @@ impl<'a> Cluster<'a> {
         })
     }
 
+    /// Returns a host that is not ready, or does not list exactly the running processes as alive.
+    /// Ignores the host `except`.
+    pub(super) fn view_problem(&self, except: Option<u16>) -> Option<u16> {
+        let others = || {
+            self.processes
+                .iter()
+                .filter(|(host, _)| Some(**host) != except)
+        };
+        let found = others().find(|(_, process)| {
+            let view = process.node.view();
+            let is_alive = |addr| {
+                view.get(addr)
+                    .is_some_and(|member| member.state == State::Alive)
+            };
+            !process.is_ready
+                || view.len() > self.processes.len()
+                || !others().all(|(_, other)| is_alive(&other.addr))
+        });
+        found.map(|(host, _)| *host)
+    }
+
     /// Returns whether some non-seed member started well before all the seed members that are now
     /// running. In that case the seeds may never have heard of that member.
     pub(super) fn has_outlived_its_seeds(&self) -> bool {
@@ -343,18 +419,29 @@ impl<'a> Cluster<'a> {
         first_other.is_some_and(|other| first_seed.is_none_or(|seed| other + START_WINDOW < seed))
     }
 
-    /// Returns the hosts that were leaders at the most recent tick, and are not paused.
-    pub(super) fn leaders(&self) -> Vec<u16> {
-        let leading = self
-            .processes
-            .iter()
-            .filter(|(_, process)| process.leads && !self.process_faults.is_paused(process.addr));
+    /// Returns the hosts that led an election at the most recent tick, and are not paused.
+    pub(super) fn leaders_of(&self, election: usize) -> Vec<u16> {
+        let leading = self.processes.iter().filter(|(_, process)| {
+            process.leads(election) && !self.process_faults.is_paused(process.addr)
+        });
         leading.map(|(host, _)| *host).collect()
     }
 
-    pub(super) fn candidates(&self) -> usize {
-        let processes = self.processes.values();
-        processes.filter(|process| process.is_candidate).count()
+    /// Returns the leaders of the main election.
+    pub(super) fn leaders(&self) -> Vec<u16> {
+        self.leaders_of(MAIN)
+    }
+
+    pub(super) fn candidates(&self, election: usize) -> Vec<u16> {
+        let processes = self.processes.iter();
+        processes
+            .filter(|(_, process)| process.is_candidate && process.jobs.contains_key(&election))
+            .map(|(host, _)| *host)
+            .collect()
+    }
+
+    pub(super) fn cover(&mut self, dimension: &'static str) {
+        self.covered.insert(dimension);
     }
 
     pub(super) fn note(&mut self, line: String) {
@@ -375,23 +462,9 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// Returns a process's tags. Those that change with each `version` are at both ends of the value.
-fn tags(
-    process: usize,
-    is_candidate: bool,
-    version: usize,
-    padding: usize,
-) -> [(&'static str, String); 5] {
-    let role = if is_candidate { "worker" } else { "web" };
-    // Some versions replace the padding too, so that whole values and patches alternate.
-    let period = [1, 4, 64, usize::MAX][process % 4];
-    let mut letters = Dice::new((version / period) as u64);
-    let letter = |_| char::from(b'a' + letters.below(26) as u8);
-    [
-        ("changes", "+".repeat(version % 3)),
-        ("process", process.to_string()),
-        ("role", role.to_owned()),
-        ("version", version.to_string()),
-        ("padding", (0..padding).map(letter).collect()),
-    ]
+fn letters(seed: u64, len: usize) -> String {
+    let mut rng = Dice::new(seed);
+    (0..len)
+        .map(|_| char::from(b'a' + rng.below(26) as u8))
+        .collect()
 }

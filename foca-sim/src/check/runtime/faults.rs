@@ -10,6 +10,10 @@ use crate::check::fault::non_seed;
 use crate::check::process_faults::ProcessFault;
 use crate::check::{Fault, Planned};
 
+/// The index under which a drill registers its fault. It cannot collide with a random fault's
+/// index, because all random faults have ended by then.
+pub(super) const DRILL: usize = 0;
+
 /// A predicate that returns whether datagrams from one host to another are dropped.
 type Cut = Rc<dyn Fn(u16, u16) -> bool>;
 

@@ -32,6 +32,7 @@ invariants! {
     /// not unseat the leader.
     Demotion => "demotion";
     /// A member that steps down goes behind every other candidate, even one that has just started.
+    /// The successor of a drained leader does not wait for the rate limit.
     Succession => "succession";
     /// A change of leader does not cause a running member to be reported as failed or restarted.
     Handover => "handover";
@@ -92,13 +93,16 @@ invariants! {
     /// Healthy members see each other's tag changes in time, even above the rate limit.
     Staleness => "staleness";
     /// A leader that keeps its majority quorum is not interrupted by what happens to other members,
-    /// nor by its own metadata changes.
+    /// by other elections, or by its own metadata changes.
     Tenure => "tenure";
     /// An older member takes over when it becomes a candidate.
     Seniority => "seniority";
     /// Without network faults or pauses, a member that has returned at another address is not
     /// reported as failed.
     Moved => "moved";
+    /// While one member is faulty, the healthy ones send each other at most five times as many
+    /// datagrams as when the cluster is idle.
+    Cost => "cost";
 }
 
 /// A violation of a runtime [`Invariant`].

@@ -11,7 +11,7 @@ use crate::check::Plan;
 
 /// An upper limit on what the rate limit charges for a change besides the padding: the other tags,
 /// the election record and a fixed overhead.
-const CHANGE_BYTES: usize = 350;
+const CHANGE_BYTES: usize = 375;
 
 /// How many times the limit on changes the limit on responses must be.
 const RESPONSES_PER_CHANGE: u32 = 8;

@@ -1,6 +1,6 @@
 //! A simulated process: a driver and its application state.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use foca_runtime::metadata::UserEvents;
 use foca_runtime::{Election, Handle, MemberView, NodeId, Queries, Updates};
 
 use super::roster::Replicas;
+use super::world::World;
 use crate::Machine;
 use crate::levels::DriverMachine;
 
@@ -35,8 +36,14 @@ pub(super) fn host_of(addr: &SocketAddr) -> u16 {
     }
 }
 
-pub(super) fn is_candidate(member: &MemberView) -> bool {
+pub(super) fn is_worker(member: &MemberView) -> bool {
     member.tag("role") == "worker"
+}
+
+/// Returns the filter of an election.
+pub(super) fn is_candidate(election: usize) -> impl Fn(&MemberView) -> bool + Send + Sync {
+    let digit = char::from(b'0' + election as u8);
+    move |member| is_worker(member) && member.tag("elections").contains(digit)
 }
 
 pub(super) fn poll_once<F: Future>(future: F, waker: &Waker) -> Poll<F::Output> {
@@ -48,6 +55,8 @@ pub(super) struct Endpoint {
     pub(super) driver: DriverMachine,
     /// Inbound datagrams longer than this are silently dropped.
     pub(super) mtu: usize,
+    /// The number of datagrams sent to each host.
+    pub(super) sent: BTreeMap<u16, u64>,
 }
 
 impl Machine for Endpoint {
@@ -69,6 +78,7 @@ impl Machine for Endpoint {
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
         let (to, len) = self.driver.poll_transmit(now, out)?;
+        *self.sent.entry(host_of(&to)).or_default() += 1;
         Some((SocketAddr::new(to.ip(), PORT), len))
     }
 
@@ -92,15 +102,11 @@ pub(super) struct Process {
     pub(super) is_candidate: bool,
     /// When each value of the `version` tag was replaced. The length is the current value.
     pub(super) replaced_at: Vec<Instant>,
-    /// The handle on the leader election, or `None` if the application polls with `leading` and
-    /// `step_down` instead.
-    pub(super) election: Option<Election>,
-    pub(super) election_changed: Arc<Flag>,
-    /// The leader that the election most recently named.
-    pub(super) named: Option<NodeId>,
-    /// Whether the process was the leader at the most recent tick.
-    pub(super) leads: bool,
-    pub(super) has_written: bool,
+    /// The tag that came with the latest candidacy, until the next drain.
+    pub(super) bulk: String,
+    /// The job of each election that the process has joined.
+    pub(super) jobs: BTreeMap<usize, Job>,
+    pub(super) has_led: bool,
     pub(super) updates: Updates,
     pub(super) replicas: Replicas,
     pub(super) events: UserEvents<NodeId, u64>,
@@ -111,12 +117,50 @@ pub(super) struct Process {
 }
 
 impl Process {
+    pub(super) fn leads(&self, election: usize) -> bool {
+        self.jobs.get(&election).is_some_and(|job| job.leads)
+    }
+
+    pub(super) fn leads_any(&self) -> bool {
+        self.jobs.values().any(|job| job.leads)
+    }
+
+    /// Steps down in all elections.
     pub(super) fn step_down(&mut self) {
-        match &self.election {
-            Some(election) => election.step_down(),
-            None => self.node.step_down(),
+        match self.jobs.values().next().map(|job| &job.election) {
+            Some(Some(election)) => election.step_down(),
+            Some(None) => self.node.step_down(),
+            None => {}
         }
-        self.leads = false;
+        self.jobs.values_mut().for_each(|job| job.leads = false);
+    }
+}
+
+/// A process's part in one election.
+pub(super) struct Job {
+    /// `None` if the application polls with `leading` and `step_down` instead.
+    pub(super) election: Option<Election>,
+    pub(super) election_changed: Arc<Flag>,
+    /// The leader that the election most recently named.
+    pub(super) named: Option<NodeId>,
+    /// Whether the process was the leader at the most recent tick.
+    pub(super) leads: bool,
+    pub(super) has_written: bool,
+}
+
+impl Job {
+    pub(super) fn join(node: &Handle, world: &World, election: usize) -> Self {
+        let quorum = world.elections[election].quorum;
+        if world.polls {
+            let _ = node.leading(is_candidate(election));
+        }
+        Self {
+            election: (!world.polls).then(|| node.election(is_candidate(election)).quorum(quorum)),
+            election_changed: Arc::new(Flag(AtomicBool::new(true))),
+            named: None,
+            leads: false,
+            has_written: false,
+        }
     }
 }
 
@@ -124,10 +168,6 @@ impl Process {
 pub(super) struct Flag(AtomicBool);
 
 impl Flag {
-    pub(super) fn raised() -> Arc<Self> {
-        Arc::new(Self(AtomicBool::new(true)))
-    }
-
     pub(super) fn take(&self) -> bool {
         self.0.swap(false, Ordering::Relaxed)
     }

@@ -7,14 +7,13 @@ use std::sync::Arc;
 use foca_runtime::{MemberView, RosterChange, State, Update};
 
 use super::invariant::Invariant;
-use super::process::is_candidate;
+use super::process::is_worker;
 
 type Entries = BTreeMap<(SocketAddr, u64), Arc<MemberView>>;
 
 /// The member filters under test: one that matches all members, one whose result changes as members
 /// update their metadata tags, and one that also matches members whose tags are missing.
-const FILTERS: [fn(&MemberView) -> bool; 3] =
-    [|_| true, is_candidate, |member| !is_candidate(member)];
+const FILTERS: [fn(&MemberView) -> bool; 3] = [|_| true, is_worker, |member| !is_worker(member)];
 
 #[derive(Default)]
 pub(super) struct Replicas {

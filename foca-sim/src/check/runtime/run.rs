@@ -1,14 +1,17 @@
-//! The phases of a runtime check: random faults, recovery, and scripted single faults (drills).
+//! A runtime check in progress: its random faults, its recovery and its clock.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use foca_core::Instant;
 
-use super::cluster::{Cluster, ElectionApi, START_WINDOW};
+use super::cluster::{Cluster, START_WINDOW};
 use super::faults::Faults;
-use super::invariant::Invariant;
+use super::invariant::{Invariant, Violation};
+use super::outcome::Outcome;
+use super::plan::UNRELIABLE;
 use super::workload::Workload;
-use super::{Outcome, UNRELIABLE};
+use super::world::World;
 use crate::Link;
 use crate::check::{Plan, heals_within};
 
@@ -22,6 +25,34 @@ const GUESSES_WITHIN: Duration = Duration::from_secs(120);
 
 /// How long a member must remain the leader for the election to count as stable.
 const STABLE_FOR: Duration = Duration::from_secs(3);
+
+/// Probe periods by which an outage in a drill may outlast the pause tolerance.
+const OUTAGE_PERIODS_MAX: u32 = 25;
+
+/// Runs a plan in its world. Every eighth seed runs twice, to check that runs are reproducible.
+pub(super) fn check(plan: &Plan, world: fn(&Plan) -> World, execute: fn(&mut Run<'_>)) -> Outcome {
+    let run = || {
+        let mut run = Run::new(plan, world(plan));
+        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| execute(&mut run))) {
+            let message = payload
+                .downcast_ref::<String>()
+                .map(String::as_str)
+                .or_else(|| payload.downcast_ref::<&str>().copied());
+            let message = message.unwrap_or("a panic without a message").to_owned();
+            run.cluster.violate(Invariant::Panic, message);
+        }
+        run.into_outcome()
+    };
+    let mut outcome = run();
+    if plan.seed % 8 == 1 && run() != outcome {
+        outcome.violations.push(Violation {
+            invariant: Invariant::Replay,
+            at: Instant::ZERO,
+            seen: "a second run of the plan differs".to_owned(),
+        });
+    }
+    outcome
+}
 
 pub(super) struct Run<'a> {
     pub(super) cluster: Cluster<'a>,
@@ -40,11 +71,11 @@ enum Step {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(plan: &'a Plan) -> Self {
+    fn new(plan: &'a Plan, world: World) -> Self {
         let is_reliable = !UNRELIABLE.iter().any(|feature| plan.has(*feature));
         let tick = plan.config.probe_period / 4;
         Self {
-            cluster: Cluster::new(plan),
+            cluster: Cluster::new(plan, world),
             faults: Faults::default(),
             workload: Workload::new(is_reliable),
             minority_led_for: None,
@@ -53,35 +84,14 @@ impl<'a> Run<'a> {
         }
     }
 
-    pub(super) fn execute(&mut self) {
-        let plan = self.cluster.plan;
-        self.inject_faults();
-        self.workload.is_busy = false;
-        if !self.recover() {
-            return;
-        }
-        // Drills start from a network without delayed datagrams.
-        if plan.link.reordered_per_million > 0 {
-            self.advance_to(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
-            if !self.recover() {
-                return;
-            }
-        }
-        // Any restarts still pending are for processes that another fault already restarted.
-        self.cluster.restarts_pending.clear();
-        self.run_drills();
-    }
-
     pub(super) fn inject_faults(&mut self) {
-        let Cluster {
-            plan,
-            election_api,
-            pause_tolerance,
-            ..
-        } = self.cluster;
-        self.cluster.note(format!(
-            "{election_api:?}, pause tolerance {pause_tolerance:?}"
-        ));
+        let cluster = &mut self.cluster;
+        let plan = cluster.plan;
+        let line = format!(
+            "{:?}, pause tolerance {:?}",
+            cluster.world, cluster.pause_tolerance
+        );
+        cluster.note(line);
         let mut steps = Vec::new();
         for host in 0..plan.nodes {
             let at = Duration::from_millis(self.cluster.rng.below(START_WINDOW.as_millis() as u64));
@@ -104,7 +114,7 @@ impl<'a> Run<'a> {
         }
         self.advance_to(Instant::ZERO + plan.calm_at);
         self.cluster.note("all faults end".to_owned());
-        self.cluster.network.set_link(Link::default());
+        self.cluster.set_link(&Link::default());
     }
 
     /// Runs until views converge and a leader is stable. Returns `false` after recording a
@@ -112,10 +122,11 @@ impl<'a> Run<'a> {
     pub(super) fn recover(&mut self) -> bool {
         let plan = self.cluster.plan;
         let deadline = self.cluster.now() + heals_within(&plan.config, plan.nodes);
-        let limit = match self.cluster.election_api {
-            ElectionApi::Polling => GUESSES_WITHIN,
-            ElectionApi::Election { .. } => ELECTS_WITHIN,
+        let limit = match self.cluster.world.polls {
+            true => GUESSES_WITHIN,
+            false => ELECTS_WITHIN,
         };
+        let elections = 0..self.cluster.world.elections.len();
         let mut agreed_since = None;
         let mut elected_since = None;
         loop {
@@ -133,7 +144,10 @@ impl<'a> Run<'a> {
             // Election ranks may spread later than membership, so two leaders are tolerated until
             // the election time limit has passed.
             let is_over = self.workload.is_reliable || now >= agreed + ELECTS_WITHIN;
-            match self.election_problem() {
+            match elections
+                .clone()
+                .find_map(|index| self.election_problem(index))
+            {
                 None if now >= *elected_since.get_or_insert(now) + STABLE_FOR && is_over => {
                     self.workload.is_reliable = true;
                     return true;
@@ -149,24 +163,46 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn election_problem(&mut self) -> Option<String> {
+    fn election_problem(&mut self, election: usize) -> Option<String> {
         let cluster = &mut self.cluster;
-        let leaders = cluster.leaders();
-        if leaders.len() != usize::from(cluster.candidates() >= cluster.quorum()) {
-            return Some(format!("{leaders:?} lead"));
+        let leaders = cluster.leaders_of(election);
+        let quorum = cluster.world.elections[election].quorum;
+        if leaders.len() != usize::from(cluster.candidates(election).len() >= quorum) {
+            return Some(format!("{leaders:?} lead election {election}"));
         }
         let leader = &cluster.processes[leaders.first()?];
-        if !leader.has_written {
-            return Some(format!("the store rejects {leaders:?}"));
+        if !leader.jobs[&election].has_written {
+            return Some(format!(
+                "the store of election {election} rejects {leaders:?}"
+            ));
         }
         let leader = leader.node.identity();
         let hosts: Vec<u16> = cluster.processes.keys().copied().collect();
         hosts.into_iter().find_map(|host| {
-            let named =
-                cluster.call(host, |process, _| Some(process.election.as_ref()?.leader()))??;
+            let named = cluster.call(host, |process, _| {
+                Some(process.jobs.get(&election)?.election.as_ref()?.leader())
+            })??;
             let named = named.map(|member| member.id);
-            (named != Some(leader)).then(|| format!("{leader} leads, but {host} names {named:?}"))
+            (named != Some(leader))
+                .then(|| format!("{leader} leads election {election}, but {host} names {named:?}"))
         })
+    }
+
+    /// Returns a random duration below `limit`.
+    pub(super) fn random_time(&mut self, limit: Duration) -> Duration {
+        Duration::from_micros(self.cluster.rng.below(limit.as_micros() as u64))
+    }
+
+    /// Returns the length of an outage, which may or may not exceed the pause tolerance.
+    pub(super) fn random_outage(&mut self) -> Duration {
+        let cluster = &mut self.cluster;
+        let most = cluster.plan.config.probe_period * OUTAGE_PERIODS_MAX;
+        let most = most + cluster.pause_tolerance * cluster.rng.below(2) as u32;
+        self.random_time(most)
+    }
+
+    pub(super) fn random_host(&mut self) -> u16 {
+        self.cluster.rng.below(self.cluster.plan.nodes.into()) as u16
     }
 
     pub(super) fn advance(&mut self, time: Duration) {
@@ -198,9 +234,12 @@ impl<'a> Run<'a> {
         self.cluster.network.run_until(until);
     }
 
-    pub(super) fn into_outcome(self) -> Outcome {
+    fn into_outcome(self) -> Outcome {
+        let mut coverage = self.cluster.world.dimensions();
+        coverage.extend(self.cluster.covered.iter().map(|name| (*name, true)));
         let network = &self.cluster.network;
         Outcome {
+            coverage,
             trace_hash: network.trace_hash(),
             log_hash: hash_log(&self.cluster.log),
             datagrams: network.stats().datagrams_sent,

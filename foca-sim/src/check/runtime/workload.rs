@@ -8,30 +8,23 @@ use std::time::Duration;
 use foca_runtime::{Change, ChangeKind, GoneReason, MemberView, Update};
 
 use super::cluster::{Cluster, ProcessState};
-use super::fenced_store::{Store, Write};
 use super::invariant::Invariant;
-use super::process::{host_of, is_candidate, poll_once};
+use super::jobs::Jobs;
+use super::process::{host_of, poll_once};
 use super::staleness::Staleness;
 
 /// The runtime's default join timeout.
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Workload {
-    pub(super) store: Store,
+    pub(super) jobs: Jobs,
     /// Whether applications send events and queries and change tags at random.
     pub(super) is_busy: bool,
     /// Whether busy applications also step down, and change whether they are candidates.
     pub(super) changes_roles: bool,
-    /// Whether applications run their leader-only job, which writes to the store that checks
-    /// fencing tokens.
-    pub(super) runs_jobs: bool,
     /// Whether the cluster is free of network faults and pauses, and has recovered from earlier
     /// ones.
     pub(super) is_reliable: bool,
-    /// A host that cannot reach the store that checks fencing tokens.
-    pub(super) cut_off_from_store: Option<u16>,
-    /// A host that must lead at every tick.
-    pub(super) incumbent: Option<u16>,
     pub(super) staleness: Option<Staleness>,
     /// Sequence number of the latest event or query.
     messages: u64,
@@ -47,13 +40,10 @@ pub(super) struct Workload {
 impl Workload {
     pub(super) fn new(is_reliable: bool) -> Self {
         Self {
-            store: Store::default(),
+            jobs: Jobs::default(),
             is_busy: true,
             changes_roles: true,
-            runs_jobs: true,
             is_reliable,
-            cut_off_from_store: None,
-            incumbent: None,
             staleness: None,
             messages: 0,
             queries_read: BTreeSet::new(),
@@ -72,21 +62,13 @@ impl Workload {
             self.check_readiness(cluster, host);
             self.receive(cluster, host);
             self.watch(cluster, host);
-            if self.runs_jobs {
-                self.run_job(cluster, host);
-            }
+            self.jobs.run(cluster, host);
             if self.is_busy {
                 self.act(cluster, host);
             }
             self.finish_leave(cluster, host);
         }
-        let leaders = cluster.leaders();
-        if self.is_reliable && leaders.len() > 1 {
-            cluster.violate(Invariant::Overlap, format!("{leaders:?} lead"));
-        }
-        if let Some(incumbent) = self.incumbent.filter(|host| !leaders.contains(host)) {
-            cluster.violate(Invariant::Tenure, format!("{incumbent} stops leading"));
-        }
+        self.jobs.check(cluster, self.is_reliable);
         if let Some(staleness) = &mut self.staleness {
             staleness.check(cluster, self.is_reliable);
         }
@@ -207,70 +189,10 @@ impl Workload {
         );
     }
 
-    /// Runs the leader-only job in the way that the documentation recommends. The job writes to the
-    /// store that checks fencing tokens. A process polls its `Election` only while it leads or
-    /// after a wakeup, so that a missed wakeup fails the check.
-    fn run_job(&mut self, cluster: &mut Cluster<'_>, host: u16) {
-        let process = &cluster.processes[&host];
-        let has_changed = process.election_changed.take();
-        let led = process.leads;
-        let had_written = process.has_written;
-        if !has_changed && !led && process.election.is_some() {
-            return;
-        }
-        let named = process.named;
-        let attempt = cluster.call(host, |process, node| {
-            let credentials = match &mut process.election {
-                Some(election) => {
-                    let waker = process.election_changed.clone().into();
-                    while has_changed
-                        && poll_once(election.changed(), &waker) == Poll::Ready(Ok(()))
-                    {
-                        process.named = election.leader().map(|leader| leader.id);
-                    }
-                    let leadership = election.leadership();
-                    leadership.map(|term| (term.token, Some(term.holder)))
-                }
-                None => node.leading(is_candidate).map(|token| (token, None)),
-            };
-            process.leads = credentials.is_some();
-            process.has_written = false;
-            let (token, holder) = credentials.filter(|_| self.cut_off_from_store != Some(host))?;
-            let write = self.store.write(process.number, token, holder);
-            match (&write, &process.election) {
-                (Write::Rejected(stored), Some(election)) => election.rejected(*stored),
-                (Write::Rejected(_), None) => node.step_down(),
-                (Write::Accepted | Write::SharedWith(_), _) => process.has_written = true,
-            }
-            Some((token, write))
-        });
-        match cluster.processes[&host].named {
-            leader if leader == named => {}
-            Some(leader) => cluster.note(format!("{host} names {leader}")),
-            None => cluster.note(format!("{host} names no leader")),
-        }
-        match attempt.flatten() {
-            Some((token, Write::SharedWith(other))) => {
-                let seen = format!("{host} and process {other} write with token {token}");
-                cluster.violate(Invariant::Fencing, seen);
-            }
-            Some((token, Write::Rejected(stored))) => {
-                cluster.note(format!("{host} is rejected: {token} for {stored}"));
-            }
-            Some((token, Write::Accepted)) if !had_written => {
-                cluster.note(format!("{host} leads with {token}"));
-            }
-            None if led && !cluster.processes[&host].leads => {
-                cluster.note(format!("{host} does not lead"))
-            }
-            Some(_) | None => {}
-        }
-    }
-
     /// Occasionally sends a query or event, changes tags or steps down.
     fn act(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let process = &cluster.processes[&host];
-        let leads = process.leads;
+        let leads = process.leads_any();
         let is_candidate = process.is_candidate;
         if cluster.load.writers.contains(&host) {
             cluster.retag(host, is_candidate);

@@ -40,6 +40,10 @@ impl Args {
         }
         if !self.json {
             print_summary(&results);
+            if self.coverage {
+                self.print_feature_coverage(seeds, selection);
+                print_dimensions(&results);
+            }
         }
         exit_code(&results)
     }
@@ -122,5 +126,16 @@ fn print_summary(results: &[(u64, Outcome)]) {
     }
     if failures.is_empty() {
         println!("all invariants hold");
+    }
+}
+
+fn print_dimensions(results: &[(u64, Outcome)]) {
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    for (name, is_covered) in results.iter().flat_map(|(_, outcome)| &outcome.coverage) {
+        *counts.entry(name).or_default() += u64::from(*is_covered);
+    }
+    println!("seeds per kind of deployment and per drill:");
+    for (name, seeds) in counts {
+        println!("{name:<28} {seeds:>6}");
     }
 }

@@ -5,6 +5,7 @@
 //! established leader. The metadata load never stops.
 
 mod drills;
+mod outage;
 mod permanent_faults;
 mod progress;
 
@@ -13,11 +14,12 @@ use std::time::Duration;
 use foca_core::{Config, Instant};
 use foca_sim_network::random::Dice;
 
-use super::cluster::ElectionApi;
 use super::load::Load;
-use super::run::Run;
+use super::outcome::Outcome;
+use super::plan::plan_with;
+use super::run::{self, Run};
 use super::staleness::Staleness;
-use super::{Outcome, check_with, plan_with};
+use super::world::{World, draw};
 use crate::check::{Feature, Plan, Selection};
 
 /// The presets to draw from. `simple` is missing because it does not heal partitions.
@@ -33,10 +35,6 @@ const LIKELY: [Feature; 4] = [
     Feature::Cuts,
     Feature::Jumps,
 ];
-
-fn draw<T: Copy>(rng: &mut Dice, choices: &[T]) -> T {
-    choices[rng.below(choices.len() as u64) as usize]
-}
 
 /// Generates the plan for `seed`, with `preset` or a random one. Every fourth seed has neither
 /// network faults nor pauses before its drills.
@@ -62,7 +60,7 @@ pub fn plan(seed: u64, nodes_max: u16, selection: &Selection, preset: Option<Con
 /// Runs a plan. Every eighth seed runs twice, to check that runs are reproducible.
 #[must_use]
 pub fn check(plan: &Plan) -> Outcome {
-    check_with(plan, execute)
+    run::check(plan, |plan| World::draw(plan, false), execute)
 }
 
 fn execute(run: &mut Run<'_>) {
@@ -84,14 +82,13 @@ fn execute(run: &mut Run<'_>) {
 
 fn configure(run: &mut Run<'_>, rng: &mut Dice) {
     let cluster = &mut run.cluster;
-    let majority = usize::from(cluster.plan.nodes) / 2 + 1;
-    let quorum = draw(rng, &[1, majority, majority, majority]);
-    cluster.election_api = ElectionApi::Election { quorum };
     let tolerance = Duration::from_secs(draw(rng, PAUSE_TOLERANCES));
     cluster.pause_tolerance = tolerance.max(cluster.plan.config.pause_tolerance);
     cluster.padding = draw(rng, &[0, 200]);
     cluster.resets_clocks = true;
     if cluster.plan.has(Feature::Broadcasts) {
+        // At the low rate limit of the load, a large value would delay the next change for minutes.
+        cluster.world.bulk = 0;
         cluster.load = Load::draw(rng, cluster.plan);
         cluster.note(format!("{:?}", cluster.load));
     }

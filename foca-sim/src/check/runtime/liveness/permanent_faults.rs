@@ -4,8 +4,8 @@ use foca_sim_network::random::Dice;
 
 use crate::check::Feature;
 use crate::check::fault::SEEDS;
-use crate::check::process_faults::ProcessFault;
 use crate::check::runtime::run::Run;
+use crate::check::runtime::world::shuffled;
 
 /// Starts a permanent fault for each member outside a random majority, and returns that majority.
 /// A fault's index is its host.
@@ -14,7 +14,7 @@ pub(super) fn start(run: &mut Run<'_>, rng: &mut Dice) -> Vec<u16> {
     start_all(run);
     // The healthy members find each other only through a seed whose address they all know.
     let seed = rng.below(SEEDS.into()) as u16;
-    let mut others = shuffled(rng, nodes, seed);
+    let mut others = others_than(rng, nodes, seed);
     // A faulty leader is the most interesting case.
     let leaders = run.cluster.leaders();
     if rng.below(2) == 0 {
@@ -23,7 +23,7 @@ pub(super) fn start(run: &mut Run<'_>, rng: &mut Dice) -> Vec<u16> {
     let faulty = 1 + rng.below(u64::from((nodes - 1) / 2)) as usize;
     let mut healthy = others.split_off(faulty);
     healthy.push(seed);
-    for host in &healthy[..run.cluster.quorum()] {
+    for host in &healthy[..usize::from(nodes) / 2 + 1] {
         run.cluster.retag(*host, true);
     }
     healthy.sort_unstable();
@@ -39,20 +39,14 @@ fn start_fault(run: &mut Run<'_>, rng: &mut Dice, host: u16) {
     let plan = cluster.plan;
     let kind = rng.below(8);
     let mut some_peers = || {
-        let mut peers = shuffled(rng, plan.nodes, host);
+        let mut peers = others_than(rng, plan.nodes, host);
         peers.truncate(1 + rng.below(peers.len() as u64) as usize);
         peers.sort_unstable();
         peers
     };
     let (to, from) = match (kind, some_peers(), some_peers()) {
         (0, ..) if plan.has(Feature::Pauses) => {
-            let addr = cluster.addr(host);
-            cluster.process_faults.start(
-                &mut cluster.network,
-                host.into(),
-                addr,
-                ProcessFault::Paused,
-            );
+            cluster.pause(host.into(), host);
             return cluster.note(format!("{host} is paused"));
         }
         (kind, ..) if kind < 2 || !plan.has(Feature::Cuts) => {
@@ -80,9 +74,7 @@ pub(super) fn end(run: &mut Run<'_>) {
     start_all(run);
     let cluster = &mut run.cluster;
     for host in 0..cluster.plan.nodes {
-        cluster
-            .process_faults
-            .end(&mut cluster.network, host.into());
+        cluster.resume(host.into());
         run.faults.heal(cluster, host.into());
         cluster.retag(host, true);
     }
@@ -106,8 +98,6 @@ fn start_all(run: &mut Run<'_>) {
 }
 
 /// Returns all hosts but `except`, in random order.
-pub(super) fn shuffled(rng: &mut Dice, nodes: u16, except: u16) -> Vec<u16> {
-    let mut hosts: Vec<u16> = (0..nodes).filter(|host| *host != except).collect();
-    hosts.sort_by_cached_key(|_| rng.below(u64::MAX));
-    hosts
+fn others_than(rng: &mut Dice, nodes: u16, except: u16) -> Vec<u16> {
+    shuffled(rng, (0..nodes).filter(|host| *host != except))
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_core::{Instant, State};
+use foca_core::Instant;
 
 use crate::check::heals_within;
 use crate::check::runtime::cluster::Cluster;
@@ -57,52 +57,51 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
     let plan = run.cluster.plan;
     let started = run.cluster.now();
     let faulty = u32::from(plan.nodes) - healthy.len() as u32;
-    staleness(run).set_healthy(started, healthy);
+    staleness(run).set_healthy(started, healthy.clone());
     let calm_at = started.max(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
     let tolerance = run.cluster.pause_tolerance;
     let lists_by = calm_at + heals_within(&plan.config, plan.nodes) + tolerance;
     // Each faulty candidate may be first in line once.
-    let elects_within = detects_within(&plan.config, plan.nodes)
-        + tolerance
-        + hands_over_within(run) * (faulty + 1);
+    let elects_within =
+        detects_within(&plan.config, plan.nodes) + hands_over_within(run) * (faulty + 1);
     let mut holds_since = started;
-    let mut previous = Vec::new();
+    let mut previous = vec![Vec::new(); run.cluster.world.elections.len()];
     while run.cluster.now() < not_before.max(holds_since + lasts) {
         run.advance(run.tick);
         let now = run.cluster.now();
-        let leaders = run.cluster.leaders();
+        let mut leaderless = None;
+        for (election, previous) in previous.iter_mut().enumerate() {
+            let leaders = run.cluster.leaders_of(election);
+            if !has_leader(&run.cluster, election, &healthy, &leaders, previous) {
+                let seen = format!("{leaders:?} lead election {election} after {previous:?}");
+                leaderless = Some((seen, waits_for(&run.cluster, election, &healthy)));
+            }
+            *previous = leaders;
+        }
         let Staleness {
             unlisted,
             listed_since,
             ..
         } = *staleness(run);
         let elects_by = calm_at.max(listed_since) + elects_within;
-        let has_leader = match faulty > 0 && run.cluster.quorum() == 1 {
-            true => !leaders.is_empty(),
-            false => leaders.len() == 1 && leaders == previous,
-        };
         let lapse = if let Some((observer, host)) = unlisted {
             Some((
                 Invariant::Core,
                 lists_by,
                 format!("{observer} does not list {host}"),
             ))
-        } else if let Some(host) = unconverged(&run.cluster).filter(|_| faulty == 0) {
+        } else if let Some(host) = (faulty == 0)
+            .then(|| run.cluster.view_problem(None))
+            .flatten()
+        {
             Some((
                 Invariant::Views,
                 lists_by,
                 format!("{host} has not converged"),
             ))
         } else {
-            (!has_leader).then(|| {
-                (
-                    Invariant::Progress,
-                    elects_by,
-                    format!("{leaders:?} lead after {previous:?}"),
-                )
-            })
+            leaderless.map(|(seen, wait)| (Invariant::Progress, elects_by + wait, seen))
         };
-        previous = leaders;
         let Some((invariant, deadline, seen)) = lapse else {
             continue;
         };
@@ -120,15 +119,48 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
     true
 }
 
-/// Returns a host that is not ready, suspects a peer or lists a process that has exited.
-fn unconverged(cluster: &Cluster<'_>) -> Option<u16> {
-    let found = cluster.processes.iter().find(|(_, process)| {
-        let view = process.node.view();
-        !process.is_ready
-            || view.len() != cluster.processes.len()
-            || view.iter().any(|member| member.state != State::Alive)
+/// Returns whether an election has the leader that the manual promises to the `healthy` members.
+fn has_leader(
+    cluster: &Cluster<'_>,
+    election: usize,
+    healthy: &[u16],
+    leaders: &[u16],
+    previous: &[u16],
+) -> bool {
+    let electorate = &cluster.world.elections[election];
+    let (near, faulty): (Vec<u16>, Vec<u16>) = cluster
+        .candidates(election)
+        .into_iter()
+        .partition(|host| healthy.contains(host));
+    // A member does not step down for one election while it leads another.
+    let is_blocked = faulty.iter().any(|host| {
+        let process = &cluster.processes[host];
+        process.leads_any() && !process.leads(election)
     });
-    found.map(|(host, _)| *host)
+    if near.len() < electorate.quorum || is_blocked {
+        return true;
+    }
+    match faulty.is_empty() || electorate.has_majority_quorum() {
+        true => leaders.len() == 1 && leaders == previous,
+        false => !leaders.is_empty(),
+    }
+}
+
+/// Returns how long an election may wait for a silent candidate. With a quorum, the pause tolerance
+/// applies only to one that has led.
+fn waits_for(cluster: &Cluster<'_>, election: usize, healthy: &[u16]) -> Duration {
+    let electorate = &cluster.world.elections[election];
+    let has_led = |host: &u16| {
+        let running = cluster
+            .processes
+            .get(host)
+            .filter(|_| !healthy.contains(host));
+        cluster.exited_leaders.contains(host) || running.is_some_and(|process| process.has_led)
+    };
+    match electorate.quorum == 1 || electorate.hosts.iter().any(has_led) {
+        true => cluster.pause_tolerance,
+        false => Duration::ZERO,
+    }
 }
 
 /// Describes whom each process lists and names as the leader.
@@ -144,10 +176,12 @@ fn describe(cluster: &Cluster<'_>) -> String {
             )
         });
         let named = process
-            .named
-            .map_or_else(|| "no leader".to_owned(), |id| id.to_string());
+            .jobs
+            .iter()
+            .map(|(index, job)| (index, job.named.map(|id| id.to_string())));
+        let named = Vec::from_iter(named);
         format!(
-            "\n  {host} names {named}, and lists {}",
+            "\n  {host} names {named:?}, and lists {}",
             Vec::from_iter(members).join(", ")
         )
     });

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use super::FAULT;
 use super::join::spare_host;
 use crate::check::Feature;
-use crate::check::process_faults::ProcessFault;
-use crate::check::runtime::cluster::ElectionApi;
+use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
+use crate::check::runtime::world::{MAIN, shuffled};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -29,10 +28,7 @@ fn leader(run: &Run<'_>) -> u16 {
 pub(super) fn step_down(run: &mut Run<'_>) {
     let leader = leader(run);
     run.cluster.call(leader, |process, _| process.step_down());
-    if run.recover()
-        && run.cluster.election_api != ElectionApi::Polling
-        && run.cluster.leaders() == [leader]
-    {
+    if run.recover() && !run.cluster.world.polls && run.cluster.leaders() == [leader] {
         let seen = format!("{leader} leads again after it stepped down");
         run.cluster.violate(Invariant::Succession, seen);
     }
@@ -55,10 +51,7 @@ pub(super) fn handover_to_newcomer(run: &mut Run<'_>) {
     for host in 0..run.cluster.plan.nodes {
         run.cluster.call(host, |process, _| process.step_down());
     }
-    if run.recover()
-        && run.cluster.election_api != ElectionApi::Polling
-        && run.cluster.leaders() != [newcomer]
-    {
+    if run.recover() && !run.cluster.world.polls && run.cluster.leaders() != [newcomer] {
         let seen = format!("{} leads instead of {newcomer}", leader(run));
         run.cluster.violate(Invariant::Succession, seen);
     }
@@ -68,12 +61,25 @@ pub(super) fn handover_to_newcomer(run: &mut Run<'_>) {
 /// tokens. The writer uses its wall-clock time as its token. If the run uses the `Election` API,
 /// that clock may be decades ahead.
 pub(super) fn stray_writer(run: &mut Run<'_>) {
-    let ahead = match run.cluster.election_api {
-        ElectionApi::Polling => 0,
-        ElectionApi::Election { .. } => 1 << run.cluster.rng.below(41),
+    let ahead = match run.cluster.world.polls {
+        true => 0,
+        false => 1 << run.cluster.rng.below(41),
     };
     let token = run.cluster.clock_millis() + ahead;
-    run.workload.store.stray_write(token);
+    let store = run.workload.jobs.stores.entry(MAIN).or_default();
+    store.stray_write(token);
+    // A rejection in one election must not interrupt the others.
+    for election in 1..run.cluster.world.elections.len() {
+        let world = &run.cluster.world;
+        let leader = run.cluster.leaders_of(election).into_iter();
+        let leader = leader.filter(|_| world.elections[election].hosts != world.main().hosts);
+        run.workload
+            .jobs
+            .incumbents
+            .extend(leader.map(|host| (election, host)));
+    }
+    run.recover();
+    run.workload.jobs.incumbents.clear();
 }
 
 /// Pauses or isolates the leader, or drops its outgoing datagrams, until a peer takes over. Then
@@ -82,35 +88,30 @@ pub(super) fn stray_writer(run: &mut Run<'_>) {
 /// down.
 pub(super) fn leader_outage(run: &mut Run<'_>) {
     let leader = leader(run);
-    let addr = run.cluster.addr(leader);
     run.workload.is_reliable = false;
-    run.workload.cut_off_from_store = Some(leader);
+    run.workload.jobs.cut_off_from_store = Some(leader);
     let cluster = &mut run.cluster;
     match cluster.rng.below(3) {
-        0 => cluster
-            .process_faults
-            .start(&mut cluster.network, FAULT, addr, ProcessFault::Paused),
-        1 => run.faults.isolate(cluster, FAULT, vec![leader]),
+        0 => cluster.pause(DRILL, leader),
+        1 => run.faults.isolate(cluster, DRILL, vec![leader]),
         _ => run
             .faults
-            .cut(cluster, FAULT, move |from, _| from == leader),
+            .cut(cluster, DRILL, move |from, _| from == leader),
     }
     run.advance_until(FAILOVER_WITHIN, |cluster| {
         let mut others = cluster
             .processes
             .iter()
             .filter(|(host, _)| **host != leader);
-        others.any(|(_, process)| process.has_written)
+        others.any(|(_, process)| process.jobs.get(&MAIN).is_some_and(|job| job.has_written))
     });
     let longer = run.random_time(20 * SECOND);
     run.advance(longer);
-    run.cluster
-        .process_faults
-        .end(&mut run.cluster.network, FAULT);
-    run.faults.heal(&mut run.cluster, FAULT);
+    run.cluster.resume(DRILL);
+    run.faults.heal(&mut run.cluster, DRILL);
     run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
     run.advance(10 * SECOND);
-    run.workload.cut_off_from_store = None;
+    run.workload.jobs.cut_off_from_store = None;
     if run.cluster.leaders().contains(&leader) {
         let seen = format!("{leader} leads again after it was declared down");
         run.cluster.violate(Invariant::Demotion, seen);
@@ -123,15 +124,15 @@ pub(super) fn follower_outage(run: &mut Run<'_>) {
     let leader = leader(run);
     let follower = (leader + 1) % run.cluster.plan.nodes;
     run.workload.is_reliable = false;
-    run.workload.cut_off_from_store = Some(follower);
-    run.faults.isolate(&mut run.cluster, FAULT, vec![follower]);
+    run.workload.jobs.cut_off_from_store = Some(follower);
+    run.faults.isolate(&mut run.cluster, DRILL, vec![follower]);
     let outage = run.random_time(30 * SECOND);
     run.advance(outage);
-    run.faults.heal(&mut run.cluster, FAULT);
+    run.faults.heal(&mut run.cluster, DRILL);
     let mark = run.cluster.declared_down.len();
     run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
     run.advance(10 * SECOND);
-    run.workload.cut_off_from_store = None;
+    run.workload.jobs.cut_off_from_store = None;
     // The follower may gossip its Down declarations, and a leader that other members declare down
     // must step down.
     let declarations = &run.cluster.declared_down[mark..];
@@ -150,12 +151,19 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     // Earlier probe failures stretch the probe period for a while.
     run.advance(40 * SECOND);
     let leader = leader(run);
-    let nodes = run.cluster.plan.nodes;
-    let size = 1 + run.cluster.rng.below(u64::from((nodes - 1) / 2)) as u16;
-    let minority: Vec<u16> = (0..size).map(|offset| (leader + offset) % nodes).collect();
+    let cluster = &mut run.cluster;
+    let nodes = cluster.plan.nodes;
+    let mut minority = shuffled(&mut cluster.rng, 0..nodes);
+    minority.sort_by_key(|host| *host != leader);
+    minority.truncate(1 + cluster.rng.below(u64::from((nodes - 1) / 2)) as usize);
+    let main = cluster.world.main();
+    while main.count(&minority) * 2 >= main.hosts.len() {
+        minority.pop();
+    }
+    let size = minority.len() as u16;
     run.workload.is_reliable = false;
     run.faults
-        .isolate(&mut run.cluster, FAULT, minority.clone());
+        .isolate(&mut run.cluster, DRILL, minority.clone());
     if run.cluster.quorum() > 1 {
         let started = run.cluster.now();
         let limit = minority_leads_within(size);
@@ -177,7 +185,7 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     } else {
         run.advance(40 * SECOND);
     }
-    run.faults.heal(&mut run.cluster, FAULT);
+    run.faults.heal(&mut run.cluster, DRILL);
 }
 
 /// Restarts all processes, and lets the applications wait a long time before they first ask who the
@@ -187,14 +195,14 @@ pub(super) fn cold_start(run: &mut Run<'_>) {
     for host in 0..nodes {
         run.cluster.crash(host);
     }
-    run.workload.runs_jobs = false;
+    run.workload.jobs.is_suspended = true;
     for host in 0..nodes {
         let gap = run.random_time(SECOND / 5);
         run.advance(gap);
         run.cluster.start(host);
     }
     run.advance(20 * SECOND);
-    run.workload.runs_jobs = true;
+    run.workload.jobs.is_suspended = false;
     run.advance(run.tick);
     let leaders = run.cluster.leaders();
     if leaders.len() != 1 {

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use foca_runtime::Liveness;
 
-use super::FAULT;
 use crate::check::heals_within;
-use crate::check::process_faults::ProcessFault;
+use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 
@@ -20,11 +19,8 @@ pub(super) fn stall(run: &mut Run<'_>) {
     let isolated = (stalled + 1) % run.cluster.plan.nodes;
     run.workload.is_reliable = false;
     let cluster = &mut run.cluster;
-    let addr = cluster.addr(stalled);
-    cluster
-        .process_faults
-        .start(&mut cluster.network, FAULT, addr, ProcessFault::Paused);
-    run.faults.isolate(cluster, FAULT, vec![isolated]);
+    cluster.pause(DRILL, stalled);
+    run.faults.isolate(cluster, DRILL, vec![isolated]);
     let longer = run.random_time(10 * SECOND);
     run.advance(15 * SECOND + longer);
     for (host, expected) in [(stalled, false), (isolated, true)] {
@@ -37,28 +33,20 @@ pub(super) fn stall(run: &mut Run<'_>) {
             run.cluster.violate(Invariant::Liveness, seen);
         }
     }
-    run.cluster
-        .process_faults
-        .end(&mut run.cluster.network, FAULT);
-    run.faults.heal(&mut run.cluster, FAULT);
+    run.cluster.resume(DRILL);
+    run.faults.heal(&mut run.cluster, DRILL);
 }
 
 /// Pauses a member for up to a probe period beyond the pause tolerance, and checks that no member
 /// is declared down.
 pub(super) fn tolerated_pause(run: &mut Run<'_>) {
     let host = run.random_host();
-    let addr = run.cluster.addr(host);
     let pause = run.random_time(run.cluster.pause_tolerance + run.cluster.plan.config.probe_period);
     let mark = run.cluster.declared_down.len();
     run.workload.is_reliable = false;
-    let cluster = &mut run.cluster;
-    cluster
-        .process_faults
-        .start(&mut cluster.network, FAULT, addr, ProcessFault::Paused);
+    run.cluster.pause(DRILL, host);
     run.advance(pause);
-    run.cluster
-        .process_faults
-        .end(&mut run.cluster.network, FAULT);
+    run.cluster.resume(DRILL);
     run.advance(run.cluster.pause_tolerance + 10 * SECOND);
     if let Some((observer, failed)) = run.cluster.declared_down.get(mark) {
         let seen = format!("{observer} declares {failed} down after {host} paused for {pause:?}");

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::FAULT;
 use crate::Link;
+use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::process::ALIAS_PORT;
 use crate::check::runtime::run::Run;
@@ -34,13 +34,13 @@ fn tags_known(run: &Run<'_>, host: u16) -> u16 {
 pub(super) fn two_newcomers(run: &mut Run<'_>) {
     let hosts = [spare_host(run, 0), spare_host(run, 1)];
     let seeds = [run.random_host(), hosts[0], hosts[1]].map(|host| run.cluster.addr(host));
-    run.faults.isolate(&mut run.cluster, FAULT, hosts.to_vec());
+    run.faults.isolate(&mut run.cluster, DRILL, hosts.to_vec());
     for host in hosts {
         run.cluster.start_with(host, seeds.to_vec(), false);
     }
     let outage = run.random_time(2 * SECOND);
     run.advance(outage);
-    run.faults.heal(&mut run.cluster, FAULT);
+    run.faults.heal(&mut run.cluster, DRILL);
     run.advance_until(2 * JOIN_TIMEOUT, |cluster| {
         hosts.iter().any(|host| cluster.processes[host].is_ready)
     });
@@ -62,7 +62,7 @@ pub(super) fn slow_join(run: &mut Run<'_>) {
         latency: latency..=latency + SECOND / 500,
         ..Link::default()
     };
-    run.cluster.network.set_link(link);
+    run.cluster.set_link(&link);
     let seed = run.random_host();
     let seed = run.cluster.addr(seed);
     run.cluster.start_with(host, vec![seed], false);
@@ -75,7 +75,7 @@ pub(super) fn slow_join(run: &mut Run<'_>) {
         let seen = format!("{host} is ready with the tags of {known} of {nodes} members");
         run.cluster.violate(Invariant::ReadyTags, seen);
     }
-    run.cluster.network.set_link(Link::default());
+    run.cluster.set_link(&Link::default());
 }
 
 pub(super) fn seed_alias(run: &mut Run<'_>) {

@@ -1,27 +1,25 @@
 //! Scripted fault tests (drills), each of which injects a single fault into a cluster that has
 //! recovered from the random faults.
 
+mod cost;
 mod election;
 mod health;
 mod join;
 mod leave;
 mod roster;
 
-use std::time::Duration;
-
+use foca_core::Instant;
 use foca_sim_network::random::Dice;
 
+use super::cluster::Cluster;
 use super::run::Run;
+use super::world::draw;
 
 const DRILLS_PER_RUN: usize = 3;
 
-/// The index under which scripted tests register their fault. It cannot collide with a random
-/// fault's index, because all random faults have ended by then.
-const FAULT: usize = 0;
-
 type Drill = fn(&mut Run<'_>);
 
-const DRILLS: [(&str, Drill); 18] = [
+const DRILLS: [(&str, Drill); 20] = [
     ("step down", election::step_down),
     ("handover to a newcomer", election::handover_to_newcomer),
     ("stray writer", election::stray_writer),
@@ -40,53 +38,63 @@ const DRILLS: [(&str, Drill); 18] = [
     ("address reuse", roster::address_reuse),
     ("forget", roster::forget),
     ("restart", roster::restart),
+    ("cost of a fault", cost::faulty_member),
+    ("cost of a fault", cost::faulty_member),
 ];
 
-impl Run<'_> {
-    pub(super) fn run_drills(&mut self) {
-        // Use a separate RNG, so that a shrunk plan runs the same drills.
-        let mut rng = Dice::new(self.cluster.plan.seed).aside(u64::MAX);
-        for _ in 0..DRILLS_PER_RUN {
-            if self.restore_cluster() && !self.recover() {
-                return;
-            }
-            let (name, drill) = DRILLS[rng.below(DRILLS.len() as u64) as usize];
-            self.cluster.note(format!("drill: {name}"));
-            self.cluster.rng = Dice::new(rng.below(u64::MAX));
-            drill(self);
-            if !self.recover() {
-                return;
-            }
+/// Runs the random faults, the recovery and the drills.
+pub(super) fn execute(run: &mut Run<'_>) {
+    let plan = run.cluster.plan;
+    run.inject_faults();
+    run.workload.is_busy = false;
+    if !run.recover() {
+        return;
+    }
+    // Drills start from a network without delayed datagrams.
+    if plan.link.reordered_per_million > 0 {
+        run.advance_to(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
+        if !run.recover() {
+            return;
         }
     }
-
-    /// Restores the planned set of hosts and makes all of them candidates for leader election.
-    /// Returns whether anything had to change.
-    fn restore_cluster(&mut self) -> bool {
-        let cluster = &mut self.cluster;
-        let nodes = cluster.plan.nodes;
-        let was_complete = cluster.processes.keys().copied().eq(0..nodes)
-            && cluster.candidates() == usize::from(nodes);
-        for host in nodes..nodes + join::SPARE_HOSTS {
-            cluster.leave(host);
+    // Any restarts still pending are for processes that another fault already restarted.
+    run.cluster.restarts_pending.clear();
+    // Use a separate RNG, so that a shrunk plan runs the same drills.
+    let mut rng = Dice::new(plan.seed).aside(u64::MAX);
+    for _ in 0..DRILLS_PER_RUN {
+        if restore_cluster(&mut run.cluster) && !run.recover() {
+            return;
         }
-        for host in 0..nodes {
-            if !cluster.processes.contains_key(&host) {
-                cluster.start(host);
-            }
-            if !cluster.processes[&host].is_candidate {
-                cluster.retag(host, true);
-            }
+        let (name, drill) = draw(&mut rng, &DRILLS);
+        run.cluster.note(format!("drill: {name}"));
+        run.cluster.cover(name);
+        run.cluster.rng = Dice::new(rng.below(u64::MAX));
+        drill(run);
+        if !run.recover() {
+            return;
         }
-        !was_complete
     }
+}
 
-    /// Returns a random duration below `limit`.
-    pub(super) fn random_time(&mut self, limit: Duration) -> Duration {
-        Duration::from_micros(self.cluster.rng.below(limit.as_micros() as u64))
+/// Restores the planned set of hosts and undrains all of them. Returns whether anything had to
+/// change.
+fn restore_cluster(cluster: &mut Cluster<'_>) -> bool {
+    let nodes = cluster.plan.nodes;
+    let was_complete = cluster.processes.keys().copied().eq(0..nodes)
+        && cluster
+            .processes
+            .values()
+            .all(|process| process.is_candidate);
+    for host in nodes..nodes + join::SPARE_HOSTS {
+        cluster.leave(host);
     }
-
-    fn random_host(&mut self) -> u16 {
-        self.cluster.rng.below(self.cluster.plan.nodes.into()) as u16
+    for host in 0..nodes {
+        if !cluster.processes.contains_key(&host) {
+            cluster.start(host);
+        }
+        if !cluster.processes[&host].is_candidate {
+            cluster.retag(host, true);
+        }
     }
+    !was_complete
 }

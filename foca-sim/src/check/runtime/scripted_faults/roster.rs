@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use foca_runtime::{MemberView, NodeId, State};
 
-use super::FAULT;
 use crate::check::runtime::cluster::Cluster;
+use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 
@@ -59,7 +59,7 @@ pub(super) fn forget(run: &mut Run<'_>) {
         [0, 1, 2].map(|offset| (first + offset) % run.cluster.plan.nodes);
     let id = run.cluster.processes[&crashed].node.identity();
     run.workload.is_reliable = false;
-    run.faults.isolate(&mut run.cluster, FAULT, vec![isolated]);
+    run.faults.isolate(&mut run.cluster, DRILL, vec![isolated]);
     run.cluster.crash(crashed);
     run.advance_until(DETECTS_WITHIN, |cluster| {
         entry(cluster, operator, id).is_none_or(|member| member.state == State::Down)
@@ -68,7 +68,7 @@ pub(super) fn forget(run: &mut Run<'_>) {
         .is_some_and(|member| run.workload.send_forget(&mut run.cluster, operator, member));
     let outage = run.random_time(10 * SECOND);
     run.advance(outage);
-    run.faults.heal(&mut run.cluster, FAULT);
+    run.faults.heal(&mut run.cluster, DRILL);
     let lister = |cluster: &Cluster<'_>| {
         let mut hosts = cluster.processes.keys().copied();
         hosts.find(|host| entry(cluster, *host, id).is_some())

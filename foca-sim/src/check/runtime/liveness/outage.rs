@@ -1,0 +1,115 @@
+//! Faults of several members that overlap in time, and the leaders that must outlast them.
+
+use std::time::Duration;
+
+use super::progress::staleness;
+use crate::check::runtime::cluster::Cluster;
+use crate::check::runtime::run::Run;
+use crate::check::runtime::world::{Electorate, shuffled};
+
+/// The index of the partition. That of a pause is its host.
+const PARTITION: usize = usize::MAX;
+
+#[derive(Debug, Default)]
+pub(super) struct Outage {
+    /// These crash, and start again at the same or a new address.
+    pub(super) restarted: Vec<u16>,
+    pub(super) paused: Vec<u16>,
+    /// These reach only each other.
+    pub(super) partitioned: Vec<u16>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Crash(u16),
+    Start(u16),
+    Pause(u16),
+    Resume(u16),
+    Partition,
+    Heal,
+}
+
+impl Outage {
+    /// Starts and ends each fault at a random time.
+    pub(super) fn run(&self, run: &mut Run<'_>) {
+        self.expect_tenure(run);
+        let affected = [&self.restarted[..], &self.paused, &self.partitioned].concat();
+        staleness(run)
+            .healthy
+            .retain(|host| !affected.contains(host));
+        run.workload.is_reliable &= affected.len() == self.restarted.len();
+        let restarts = self.restarted.iter();
+        let pauses = self.paused.iter();
+        let faults = restarts
+            .map(|host| (Step::Crash(*host), Step::Start(*host)))
+            .chain(pauses.map(|host| (Step::Pause(*host), Step::Resume(*host))))
+            .chain((!self.partitioned.is_empty()).then_some((Step::Partition, Step::Heal)));
+        let mut steps: Vec<(Duration, Step)> = Vec::new();
+        for (start, end) in faults {
+            let at = run.random_time(run.cluster.plan.config.probe_period * 5);
+            steps.extend([(at, start), (at + run.random_outage(), end)]);
+        }
+        if steps.len() > 2 {
+            run.cluster.cover("overlapping-drill-faults");
+        }
+        steps.sort_by_key(|(at, _)| *at);
+        let started = run.cluster.now();
+        for (at, step) in steps {
+            run.advance_to(started + at);
+            let cluster = &mut run.cluster;
+            cluster.note(format!("{step:?}"));
+            match step {
+                Step::Crash(host) => drop(cluster.crash(host)),
+                Step::Start(host) => {
+                    *cluster.moves.entry(host).or_default() += cluster.rng.below(2) as u8;
+                    cluster.start(host);
+                }
+                Step::Pause(host) => cluster.pause(host.into(), host),
+                Step::Resume(host) => cluster.resume(host.into()),
+                Step::Partition => run
+                    .faults
+                    .isolate(cluster, PARTITION, self.partitioned.clone()),
+                Step::Heal => run.faults.heal(cluster, PARTITION),
+            }
+        }
+    }
+
+    /// Makes the workload check each leader that the manual promises not to interrupt.
+    pub(super) fn expect_tenure(&self, run: &mut Run<'_>) {
+        let cluster = &run.cluster;
+        let elections = cluster.world.elections.iter().enumerate();
+        let incumbents = elections.filter_map(|(index, election)| {
+            let leader = *cluster.leaders_of(index).first()?;
+            self.spares(cluster, election, leader)
+                .then_some((index, leader))
+        });
+        run.workload.jobs.incumbents = incumbents.collect();
+        let incumbents = &run.workload.jobs.incumbents;
+        run.cluster.note(format!("{self:?} spares {incumbents:?}"));
+    }
+
+    fn spares(&self, cluster: &Cluster<'_>, election: &Electorate, leader: u16) -> bool {
+        let side = |host: &u16| self.partitioned.contains(host);
+        let (mut near, far): (Vec<u16>, _) =
+            (0..cluster.plan.nodes).partition(|host| side(host) == side(&leader));
+        near.retain(|host| !self.restarted.contains(host) && !self.paused.contains(host));
+        let needed = match election.has_majority_quorum() {
+            true => election.quorum,
+            false => election.hosts.len(),
+        };
+        // A member has one rank, so two leaders that are each other's candidates cannot both stay.
+        let has_rival = cluster.world.elections.iter().any(|other| {
+            let shared = far.iter().filter(|host| election.hosts.contains(host));
+            other.hosts.contains(&leader)
+                && other.count(&far) >= other.quorum
+                && other.count(&Vec::from_iter(shared.copied())) > 0
+        });
+        near.contains(&leader) && election.count(&near) >= needed && !has_rival
+    }
+}
+
+/// Returns the other hosts of the main election, in random order.
+pub(super) fn followers(cluster: &mut Cluster<'_>, leader: u16) -> Vec<u16> {
+    let hosts = cluster.world.main().hosts.iter().copied();
+    shuffled(&mut cluster.rng, hosts.filter(|host| *host != leader))
+}

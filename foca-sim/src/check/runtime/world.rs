@@ -1,0 +1,131 @@
+//! The deployment that a seed simulates: its elections, regions and large values.
+
+use std::collections::BTreeSet;
+
+use foca_sim_network::random::Dice;
+
+use crate::check::{Feature, Plan};
+
+/// The size of the largest tag that comes with a candidacy.
+const BULK_MAX: usize = 60_000;
+
+/// The election that the drills are about. It has at least three hosts, and all spare ones.
+pub(super) const MAIN: usize = 0;
+
+#[derive(Debug)]
+pub(super) struct Electorate {
+    /// The hosts that join the election, and are candidates unless they are drained.
+    pub(super) hosts: Vec<u16>,
+    pub(super) quorum: usize,
+}
+
+impl Electorate {
+    pub(super) const fn has_majority_quorum(&self) -> bool {
+        self.quorum > 1 && self.quorum * 2 > self.hosts.len()
+    }
+
+    /// Returns how many of `hosts` are in this election.
+    pub(super) fn count(&self, hosts: &[u16]) -> usize {
+        self.hosts.iter().filter(|own| hosts.contains(own)).count()
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct World {
+    nodes: u16,
+    pub(super) elections: Vec<Electorate>,
+    /// Whether applications poll `leading` and call `step_down`, instead of using an `Election`.
+    /// Their store compares only fencing tokens, and ignores which process holds one.
+    pub(super) polls: bool,
+    pub(super) regions: u16,
+    /// The size of a tag that a member gains when it becomes a candidate.
+    pub(super) bulk: usize,
+}
+
+impl World {
+    pub(super) fn draw(plan: &Plan, may_poll: bool) -> Self {
+        let rng = &mut Dice::new(plan.seed).aside(u64::MAX - 16);
+        let polls = rng.below(4) == 0 && may_poll;
+        let count = if polls {
+            1
+        } else {
+            draw(rng, &[1, 1, 2, 2, 3])
+        };
+        let are_disjoint = rng.below(2) == 0;
+        let mut free = shuffled(rng, 0..plan.nodes);
+        let mut elections = Vec::new();
+        while elections.len() < count && !free.is_empty() {
+            let is_main = elections.len() == MAIN;
+            let least = if is_main { 3 } else { free.len().min(2) };
+            let size = match rng.below(2) == 0 && (count == 1 || !are_disjoint) {
+                true => free.len(),
+                false => least + rng.below((free.len() - least) as u64 + 1) as usize,
+            };
+            let mut hosts = free[..size].to_vec();
+            hosts.sort_unstable();
+            free = shuffled(rng, free.split_off(if are_disjoint { size } else { 0 }));
+            let majority = size / 2 + 1;
+            let other = if is_main { majority } else { size };
+            let quorum = draw(rng, &[1, majority, majority, other]);
+            let quorum = if polls { 1 } else { quorum };
+            elections.push(Electorate { hosts, quorum });
+        }
+        let regions = draw(rng, &[2, 3]);
+        let bulk = draw(rng, &[0, 0, BULK_MAX / 6, BULK_MAX]);
+        Self {
+            nodes: plan.nodes,
+            elections,
+            polls,
+            regions: if plan.has(Feature::Regions) {
+                regions
+            } else {
+                1
+            },
+            bulk,
+        }
+    }
+
+    pub(super) fn main(&self) -> &Electorate {
+        &self.elections[MAIN]
+    }
+
+    /// Returns the elections that `host` joins.
+    pub(super) fn elections_of(&self, host: u16) -> impl Iterator<Item = usize> {
+        (0..self.elections.len()).filter(move |election| match host < self.nodes {
+            true => self.elections[*election].hosts.contains(&host),
+            false => *election == MAIN,
+        })
+    }
+
+    /// Returns the name of each dimension, and whether this world has it.
+    pub(super) fn dimensions(&self) -> Vec<(&'static str, bool)> {
+        let count = self.elections.len();
+        let joined = (0..self.nodes).map(|host| self.elections_of(host).count());
+        let joined = BTreeSet::from_iter(joined);
+        let overlaps = joined.last() > Some(&1);
+        let quorums = BTreeSet::from_iter(self.elections.iter().map(|election| election.quorum));
+        vec![
+            ("one-election", count == 1),
+            ("two-elections", count == 2),
+            ("three-elections", count == 3),
+            ("disjoint-candidates", count > 1 && !overlaps),
+            ("overlapping-candidates", overlaps),
+            ("different-quorums", quorums.len() > 1),
+            ("members-in-no-election", joined.contains(&0)),
+            ("polling", self.polls),
+            ("large-values", self.bulk == BULK_MAX),
+            ("two-regions", self.regions == 2),
+            ("three-regions", self.regions == 3),
+        ]
+    }
+}
+
+pub(super) fn draw<T: Copy>(rng: &mut Dice, choices: &[T]) -> T {
+    choices[rng.below(choices.len() as u64) as usize]
+}
+
+pub(super) fn shuffled(rng: &mut Dice, hosts: impl IntoIterator<Item = u16>) -> Vec<u16> {
+    let mut hosts = Vec::from_iter(hosts);
+    hosts.sort_by_cached_key(|_| rng.below(u64::MAX));
+    hosts
+}
