@@ -62,7 +62,8 @@ pub struct MetaSettings {
     /// in bytes per second. Defaults to 262,144.
     ///
     /// Bursts of up to one second's worth are allowed. Dropped responses are counted in
-    /// `answers_limited`, and peers request them again.
+    /// `answers_limited`, and peers request them again. Keep it at least eight times
+    /// `spread_bytes_per_second`, because a member can be the source of a change for several peers.
     #[doc(alias = "responses_bytes_per_second")]
     pub answers_bytes_per_second: NonZeroU32,
     /// Maximum total size of the stored metadata and events, in bytes. Defaults to 67,108,864 (64

@@ -57,5 +57,6 @@ impl TimeSource for SmolTime {
     fn clock(&self) -> Clock {
         let origin = self.origin;
         Clock::new(move || Instant::ZERO + origin.elapsed())
+            .with_suspended(foca_runtime::io::suspended)
     }
 }

@@ -70,5 +70,6 @@ impl TimeSource for TokioTime {
     fn clock(&self) -> Clock {
         let origin = self.origin;
         Clock::new(move || Instant::ZERO + origin.elapsed())
+            .with_suspended(foca_runtime::io::suspended)
     }
 }

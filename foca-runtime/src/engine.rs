@@ -12,6 +12,7 @@ use foca_meta::{PING_QUERY, QueryError, UserEvent};
 
 use crate::Addressable;
 use crate::config::{Retention, stall_min, tolerated_pause};
+use crate::election::campaign::{CampaignId, Turn};
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
 use crate::election::state::ElectionState;
@@ -32,6 +33,8 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     observers: Option<Box<dyn BorrowMut<Observers<I>> + Send>>,
     retention: Retention,
     stability: Stability,
+    /// The total time that the machine had been suspended when the driver last checked.
+    pub(crate) suspended: Duration,
     phase: Phase,
     /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
     /// notice is unsent.
@@ -69,6 +72,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             node,
             observers: None,
             retention,
+            suspended: Duration::ZERO,
             phase: Phase::Running,
             stop_by: None,
             query_streams: 0,
@@ -165,11 +169,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         };
         election.reachability.on_probe(
             node.take_probe_failure(),
-            node.core().is_probing_indirectly(),
+            node.core().is_probing_indirectly()
+                && election
+                    .campaigns
+                    .any_with_quorum(|turn| turn != Turn::Waiting),
         );
         let probe_period = node.config().probe_period;
-        let is_isolated = node.diagnostics().isolation.is_isolated(now, probe_period);
-        election.reachability.on_network(is_isolated, probe_period);
+        election.reachability.probe_period = probe_period;
         election.run(&Context {
             now,
             members: node,
@@ -186,15 +192,16 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
                     let sent = node.query(now, &peer, (PING_QUERY, &[]), timeout);
                     election.reachability.on_ping(now, peer, sent.ok());
                 }
-                Action::Publish { record, is_urgent } => {
+                Action::Publish(record) => {
                     let repair_interval = probe_period * ANTI_ENTROPY_PERIODS;
                     if node
-                        .set_election_record(now, record, is_urgent, repair_interval)
+                        .set_election_record(now, record, repair_interval)
                         .is_err()
                     {
                         election.on_publish_failed();
                     }
                 }
+                Action::Flush => node.publish_meta_now(now),
                 Action::Renew(next) if is_member => drop(node.set_identity(now, next)),
                 Action::Renew(_) => {}
             }
@@ -282,18 +289,30 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         Some(output)
     }
 
-    /// Returns a snapshot of the election state, or `None` while this node cannot tell who leads.
-    pub(crate) fn standings(&mut self) -> Option<Standings<I>> {
+    /// Returns the inputs to an election, or `None` while this node cannot tell who leads it.
+    /// `suspended` is the total time that the machine has been suspended.
+    pub(crate) fn standings(
+        &mut self,
+        campaign: &CampaignId,
+        quorum: usize,
+        suspended: Duration,
+    ) -> Option<Standings<I>> {
         // After a stall, the application may run before the driver has detected it.
         let config = self.node.config();
         let tolerance = (2 * config.probe_period).max(stall_min(config));
-        let due = self.node.poll_timeout();
-        if due.is_some_and(|due| self.node.now() >= due + tolerance) {
+        let now = self.node.now();
+        let overdue = now.duration_since(self.node.poll_timeout().unwrap_or(now));
+        if overdue + suspended.saturating_sub(self.suspended) >= tolerance {
             self.on_stall();
         }
         self.elect(|_, _| ())?;
-        let election = self.election().filter(|election| election.is_settled())?;
-        Some(election.standings(self.publisher()?.view().clone()))
+        let Observers {
+            publisher,
+            election,
+        } = Observers::of(&mut self.observers)?;
+        election
+            .as_mut()?
+            .standings(campaign, quorum, publisher.view().clone())
     }
 
     /// Restarts the handover delay, because the view may be stale after a stall of the process.

@@ -78,6 +78,13 @@ impl<I: Identity> Meta<I> {
         self.replica.local_value().map(|item| &item.bytes)
     }
 
+    /// Returns how many bytes a peer has to fetch to follow all published changes, modulo 2^32.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn published_bytes(&self) -> u32 {
+        self.values.published_bytes
+    }
+
     /// Returns the number of active peers whose metadata has arrived.
     #[must_use]
     pub fn peers_with_value(&self) -> usize {

@@ -38,6 +38,8 @@ pub(crate) struct Values<I: Identity> {
     /// all peers before it leaves.
     pub(crate) is_frozen: bool,
     limit: RateLimit,
+    /// The wrapping sum of what the rate limit has charged for this node's changes.
+    pub(crate) published_bytes: u32,
     /// A long delay, until it is reported to the application.
     pub(crate) unreported: Option<Duration>,
     report_at: Instant,
@@ -52,6 +54,7 @@ impl<I: Identity> Values<I> {
             draft: None,
             is_frozen: false,
             limit: RateLimit::new(bytes_per_second),
+            published_bytes: 0,
             unreported: None,
             report_at: Instant::ZERO,
             changes: BTreeSet::new(),
@@ -106,6 +109,7 @@ impl<I: Identity> Values<I> {
             let sent = replica.patches.record(key, old, &item);
             let cost = self.limit.charge(now, item.bytes.len(), sent, store);
             self.limit.charge_share(now, cost, store.values());
+            self.published_bytes = self.published_bytes.wrapping_add(cost as u32);
         }
         replica.publish(now, key, item);
     }

@@ -208,6 +208,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         }
         self.suspended = suspended;
         let (mut state, now) = self.shared.lock_at(now);
+        state.engine.suspended = self.shared.suspended();
         state.engine.node.handle_suspension(newly_suspended);
         if stalled_for >= 2 * state.engine.node.config().probe_period {
             state.engine.on_stall();

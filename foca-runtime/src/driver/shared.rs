@@ -3,6 +3,7 @@
 use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::Waker;
+use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant};
 use foca_meta::Meta;
@@ -46,11 +47,12 @@ pub(crate) struct LockedState<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     pub(crate) fn new(
-        engine: Engine<I, C, B>,
+        mut engine: Engine<I, C, B>,
         events_max: usize,
         clock: Option<Clock>,
         transport_metrics: Option<WriteMetrics>,
     ) -> Arc<Self> {
+        engine.suspended = clock.as_ref().map_or(Duration::ZERO, Clock::suspended);
         let watchdog = Watchdog::new(
             engine.node.now(),
             clock.clone(),
@@ -76,6 +78,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
 
     pub(crate) fn lock(&self) -> Guard<'_, I, C, B> {
         lock(&self.state)
+    }
+
+    /// Returns the total time that the machine has been suspended, if the clock knows it.
+    pub(crate) fn suspended(&self) -> Duration {
+        self.clock.as_ref().map_or(Duration::ZERO, Clock::suspended)
     }
 
     pub(crate) fn is_locked(&self) -> bool {

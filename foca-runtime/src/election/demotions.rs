@@ -6,14 +6,8 @@ use std::time::Duration;
 use foca_core::Instant;
 
 use crate::Addressable;
-use crate::election::down_peers::DownPeer;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Position, Records};
-use crate::election::record::DEMOTIONS_MAX;
-
-/// Number of members, from the front of the line of succession, that demote a peer returning from a
-/// partition. Kept small because each demotion is gossiped to the whole cluster.
-const WITNESSES: usize = 3;
 
 /// How long a node that was probably on the minority side of a partition waits for returning peers
 /// to demote it. If none does, it assumes that they had failed and demotes them.
@@ -28,8 +22,13 @@ pub(crate) struct Demotions {
 }
 
 impl Demotions {
-    pub(crate) fn insert(&mut self, addr: MemberKey, rank: u64) {
-        self.ranks.insert(addr, rank);
+    pub(crate) fn insert(&mut self, position: Position) {
+        let rank = self.ranks.entry(position.addr).or_default();
+        *rank = position.rank.max(*rank);
+    }
+
+    pub(crate) fn defer(&mut self, now: Instant, position: Position) {
+        self.deferred.push_back((now + MINORITY_WAIT, position));
     }
 
     pub(crate) fn contains(&self, addr: MemberKey) -> bool {
@@ -43,36 +42,12 @@ impl Demotions {
         }
     }
 
-    /// Handles a peer that is active again after being declared down, in an election without a
-    /// quorum.
-    ///
-    /// The peer may never learn that it was down, because refuting an earlier suspicion also
-    /// revives it. The members that stayed connected therefore demote it explicitly.
-    pub(crate) fn on_return<I: Addressable>(
+    /// Starts the deferred demotions that are due. Returns whether there were any.
+    pub(crate) fn handle_timeout<I: Addressable>(
         &mut self,
         now: Instant,
-        addr: MemberKey,
-        peer: &DownPeer,
         records: &Records<I>,
-    ) {
-        let Some(rank) = peer.rank.filter(|_| !peer.was_isolated) else {
-            return;
-        };
-        let seniors = records.iter().filter(|(position, _)| {
-            *position < records.own_position
-                && position.addr != addr
-                && !self.contains(position.addr)
-        });
-        if peer.was_in_minority() {
-            let due = now + MINORITY_WAIT;
-            self.deferred.push_back((due, Position::new(rank, addr)));
-        } else if seniors.count() < WITNESSES {
-            self.insert(addr, rank);
-        }
-    }
-
-    /// Starts the deferred demotions that are due. Returns whether there were any.
-    pub(crate) fn handle_timeout<I>(&mut self, now: Instant, records: &Records<I>) -> bool {
+    ) -> bool {
         let mut has_changed = false;
         while let Some((at, position)) = self.deferred.front().copied()
             && at <= now
@@ -81,8 +56,9 @@ impl Demotions {
             let peer = records.peers.get(&position.addr);
             if peer.is_some_and(|peer| peer.rank == position.rank)
                 && position < records.own_position
+                && !records.is_demoted(records.own_position)
             {
-                self.insert(position.addr, position.rank);
+                self.insert(position);
                 has_changed = true;
             }
         }
@@ -93,13 +69,8 @@ impl Demotions {
         self.deferred.front().map(|(at, _)| *at)
     }
 
-    /// Returns the demotions for this node's election record, lowest rank first, up to a limit.
-    pub(crate) fn list<I>(&self, records: &Records<I>) -> Vec<(MemberKey, u64)> {
-        let mut demotions = Vec::from_iter(self.ranks.clone());
-        // A peer without a record would never obey, and so never free its place in the list.
-        demotions.retain(|(addr, _)| records.peers.contains_key(addr));
-        demotions.sort_unstable_by_key(|(addr, rank)| (*rank, *addr));
-        demotions.truncate(DEMOTIONS_MAX);
-        demotions
+    /// Iterates over the ranks that must be given up, and their holders.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, MemberKey)> {
+        self.ranks.iter().map(|(addr, rank)| (*rank, *addr))
     }
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
+use crate::Addressable;
 use crate::election::Context;
 use crate::election::member_key::MemberKey;
-use crate::election::ranking::Position;
-use crate::{Addressable, MemberView};
+use crate::election::ranking::{Position, Superseded};
 
 /// Maximum number of membership changes remembered during the handover delay.
 pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
@@ -18,9 +18,13 @@ pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
 /// [`RECENT_CHANGES_MAX`].
 const SHORT_LIVED: Duration = Duration::from_millis(50);
 
+/// The time that peers get to fetch each kilobyte of a change, before the handover delay starts.
+/// Every hop takes a round trip for ten kilobytes, and shares its sender's response rate limit.
+const TRANSFER_PER_KILOBYTE: Duration = Duration::from_millis(100);
+
 pub(crate) struct Handover<I: Addressable> {
-    /// Superseded view entries, whose members may still consider themselves leader.
-    recent: VecDeque<(Instant, Position, MemberView<I>)>,
+    /// Superseded view entries, ordered by the start of their delay.
+    recent: VecDeque<(Instant, Superseded<I>)>,
     /// Peers that appeared within the delay, whose election record may still be in flight.
     newcomers: VecDeque<(Instant, MemberKey)>,
     /// No leader is reported until the delay has passed since this time.
@@ -48,25 +52,28 @@ impl<I: Addressable> Handover<I> {
         self.restarted_at = now;
     }
 
-    /// Keeps a superseded view entry until the delay has passed. `own` is this node's position.
+    /// Keeps a superseded view entry until the delay has passed. `own` is this node's position, and
+    /// peers have yet to fetch `unsent_bytes` of the change.
     pub(crate) fn remember(
         &mut self,
         now: Instant,
         own: Position,
-        position: Position,
-        was: &MemberView<I>,
+        was: Superseded<I>,
+        unsent_bytes: u32,
     ) {
-        let newest_first = self.recent.iter().rev();
-        let mut latest = newest_first.take_while(|(at, ..)| now < *at + SHORT_LIVED);
-        if latest.any(|(_, other, _)| *other == position) {
+        let start = now + TRANSFER_PER_KILOBYTE * (unsent_bytes / 1_000);
+        let index = self.recent.partition_point(|(at, _)| *at <= start);
+        let newest_first = self.recent.range(..index).rev();
+        let mut latest = newest_first.take_while(|(at, _)| start < *at + SHORT_LIVED);
+        if unsent_bytes < 1_000 && latest.any(|(_, other)| other.position == was.position) {
             return;
         }
-        self.recent.push_back((now, position, was.clone()));
+        self.recent.insert(index, (start, was));
         if self.recent.len() <= RECENT_CHANGES_MAX {
             return;
         }
         // The members behind us do not affect whether we lead.
-        self.recent.retain(|(_, position, _)| *position <= own);
+        self.recent.retain(|(_, was)| was.position <= own);
         if self.recent.len() > RECENT_CHANGES_MAX / 2 {
             // Without the dropped entries we cannot tell who was ahead of us, so restart the delay.
             self.recent.clear();
@@ -112,11 +119,8 @@ impl<I: Addressable> Handover<I> {
         self.is_settled
     }
 
-    pub(crate) fn recent(&self) -> Vec<(Position, MemberView<I>)> {
-        self.recent
-            .iter()
-            .map(|(_, position, was)| (*position, was.clone()))
-            .collect()
+    pub(crate) fn recent(&self) -> Vec<Superseded<I>> {
+        self.recent.iter().map(|(_, was)| was.clone()).collect()
     }
 
     pub(crate) fn is_newcomer(&self, addr: MemberKey) -> bool {

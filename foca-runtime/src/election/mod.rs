@@ -6,8 +6,9 @@
 //! *demote* it, which asks it to take a rank behind all others.
 //!
 //! The application's candidate filter must not run under the node lock, so the work is split. The
-//! engine maintains everything that is independent of the filter ([`state`]), and callers apply
-//! their filter to a snapshot ([`ranking`]).
+//! engine maintains everything that is independent of the filter ([`state`]), callers apply their
+//! filter to a snapshot ([`ranking`]), and the result goes back to the election's [`campaign`].
+//! `docs/PROTOCOL.md` has the rules.
 
 use std::time::Duration;
 
@@ -15,6 +16,8 @@ use foca_core::{Identity, Instant};
 
 use crate::election::stability::Stability;
 
+pub(crate) mod campaign;
+pub(crate) mod campaigns;
 pub(crate) mod demotions;
 pub(crate) mod down_peers;
 pub(crate) mod handover;
@@ -34,8 +37,10 @@ pub(crate) const ANTI_ENTROPY_PERIODS: u32 = 2;
 pub(crate) enum Action<I> {
     /// Find out whether a peer is reachable.
     Ping(I),
-    /// Write the election record to the node's metadata. An urgent one skips the rate limit.
-    Publish { record: String, is_urgent: bool },
+    /// Write the election record to the node's metadata.
+    Publish(String),
+    /// Publish the metadata that waits for the rate limit.
+    Flush,
     /// Adopt a new identity, because some peer cannot read this node's rank from the record and
     /// orders candidates by generation instead. Peers see the new identity as a restart.
     Renew(I),

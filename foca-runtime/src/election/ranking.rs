@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use foca_core::State;
+
 use crate::election::member_key::MemberKey;
 use crate::election::record::Record;
 use crate::{Addressable, MemberView, View};
@@ -27,6 +29,7 @@ pub(crate) struct Participant<I> {
     pub(crate) id: I,
     pub(crate) record: Record,
     pub(crate) rank: u64,
+    pub(crate) is_suspect: bool,
     /// The peer's view entry at the time that it published its fencing token. The peer's tags at
     /// that time determine which elections the token belongs to.
     token_holder: MemberView<I>,
@@ -47,6 +50,7 @@ impl<I: Addressable> Participant<I> {
             id: member.id.clone(),
             rank: record.rank.max(member.id.generation()),
             record,
+            is_suspect: member.state == State::Suspect,
             token_holder,
             has_yielded,
         }
@@ -86,66 +90,63 @@ impl<I: Addressable> Records<I> {
         })
     }
 
-    /// Returns whether some peer has demoted the member at `position`, that is, asked it to go to
-    /// the back of the line of succession.
+    /// Iterates over the members that demote the one at `position`, that is, ask it to go to the
+    /// back of the line of succession.
     ///
     /// After an even split of the cluster, members of the two halves demote each other. Of two such
     /// members, only the one that is further ahead in the line counts as demoted, because the other
     /// led more recently.
-    pub(crate) fn is_demoted(&self, position: Position) -> bool {
+    pub(crate) fn witnesses(&self, position: Position) -> impl Iterator<Item = MemberKey> {
         let Position { rank, addr } = position;
         let record = match addr == self.own_position.addr {
             true => Some(&self.own),
             false => self.peers.get(&addr).map(|peer| &peer.record),
         };
-        // A member without a record does not process demotions.
-        let Some(record) = record else {
-            return false;
-        };
-        self.iter().any(|(witness, witness_record)| {
-            let is_overruled = witness < position && record.demotes(witness.addr, witness.rank);
-            witness_record.demotes(addr, rank) && !is_overruled
+        self.iter().filter_map(move |(witness, witness_record)| {
+            // A member without a record does not process demotions.
+            let is_overruled = record?.demotes(witness.addr, witness.rank) && witness < position;
+            (witness_record.demotes(addr, rank) && !is_overruled).then_some(witness.addr)
         })
     }
-}
 
-/// The quorum that this node needs, as of the latest evaluation in which it was first in line.
-///
-/// The driver cannot run the candidate filter, so this lets it act while the application sleeps.
-pub(crate) struct Turn {
-    /// The other candidates that publish an election record, and therefore respond to pings.
-    pub(crate) peers: Vec<MemberKey>,
-    /// How many of `peers` must be reachable.
-    pub(crate) needed: usize,
-    pub(crate) has_led: bool,
-}
-
-impl Turn {
-    /// Returns whether enough of the peers are active and `counts` accepts them.
-    pub(crate) fn is_met<I>(
-        &self,
-        records: &Records<I>,
-        counts: impl Fn(&MemberKey) -> bool,
-    ) -> bool {
-        let active = self
-            .peers
-            .iter()
-            .filter(|addr| records.peers.contains_key(addr));
-        active.filter(|addr| counts(addr)).count() >= self.needed
+    /// Returns whether any member demotes the one at `position`, in any election.
+    pub(crate) fn is_demoted(&self, position: Position) -> bool {
+        self.witnesses(position).next().is_some()
     }
+
+    /// Returns whether an election skips the candidate at `position`: another of its candidates
+    /// demotes it, or it is a suspect that cannot be a leader, and a quorum can do without it.
+    pub(crate) fn is_passed_over(
+        &self,
+        position: Position,
+        quorum: usize,
+        is_candidate: impl Fn(MemberKey) -> bool,
+    ) -> bool {
+        let is_dispensable = |peer: &Participant<I>| peer.is_suspect && !peer.record.may_lead();
+        quorum > 1 && self.peers.get(&position.addr).is_some_and(is_dispensable)
+            || self.witnesses(position).any(is_candidate)
+    }
+}
+
+/// A view entry that was replaced or removed so recently that its member may still consider itself
+/// leader.
+#[derive(Clone)]
+pub(crate) struct Superseded<I> {
+    pub(crate) position: Position,
+    pub(crate) member: MemberView<I>,
+    /// The members that demoted it. It cannot have led the elections in which they are candidates.
+    pub(crate) witnesses: Vec<MemberKey>,
 }
 
 /// A snapshot of all inputs to an election.
 pub(crate) struct Standings<I: Addressable> {
     pub(crate) view: View<I>,
+    pub(crate) quorum: usize,
     pub(crate) records: Arc<Records<I>>,
-    /// View entries that were replaced or removed so recently that their members may still consider
-    /// themselves leader, with their places in the line of succession. Includes the entry that
-    /// peers have of this node, which lags behind the view while the rate limit delays a change.
-    pub(crate) recent: Vec<(Position, MemberView<I>)>,
-    /// The [`Tally::legacy_successor`] (the generation of the next candidate that runs version
-    /// 0.1.0) from the previous evaluation of an election.
-    pub(crate) legacy_successor: Option<u64>,
+    pub(crate) recent: Vec<Superseded<I>>,
+    /// The entry that peers have of this node, which lags behind the view while the rate limit
+    /// delays a change.
+    pub(crate) announced: Option<MemberView<I>>,
     /// Peers whose election record may still be in flight.
     pub(crate) newcomers: BTreeSet<MemberKey>,
     /// The newcomers that this node demotes. They cannot lead yet, with or without a record.
@@ -167,16 +168,17 @@ pub(crate) struct Tally<I> {
     /// Such a peer runs version 0.1.0 and orders candidates by generation alone, so it defers to
     /// this node as long as this node's generation is lower.
     pub(crate) legacy_successor: Option<u64>,
-    /// Set if this node is first in line, and needs a quorum.
-    pub(crate) turn: Option<Turn>,
+    /// Whether the filter accepted this node and each participant.
+    pub(crate) candidacies: BTreeMap<MemberKey, (I, bool)>,
+    /// The candidates that were passed over in favour of this node, if it is first in line.
+    pub(crate) overtaken: Option<Vec<Position>>,
+    /// Whether peers take this node for a candidate, although it no longer is one.
+    pub(crate) has_withdrawn: bool,
 }
 
 impl<I: Addressable> Standings<I> {
-    pub(crate) fn tally(
-        &self,
-        is_candidate: &dyn Fn(&MemberView<I>) -> bool,
-        quorum: usize,
-    ) -> Tally<I> {
+    pub(crate) fn tally(&self, is_candidate: &dyn Fn(&MemberView<I>) -> bool) -> Tally<I> {
+        let quorum = self.quorum;
         let records = &*self.records;
         let mut candidates: Vec<_> = self
             .view
@@ -185,17 +187,31 @@ impl<I: Addressable> Standings<I> {
             .map(|member| (records.position(member), member))
             .collect();
         candidates.sort_unstable_by_key(|(position, _)| *position);
-        let first = candidates.iter().find(|(position, _)| {
-            !records.is_demoted(*position) && !self.demoted_newcomers.contains(&position.addr)
-        });
+        let own = records.own_position;
+        let me = self.view.me();
+        let accepted = BTreeSet::from_iter(candidates.iter().map(|(position, _)| position.addr));
+        let is_witness = |addr| accepted.contains(&addr);
+        let peers = records.peers.iter().map(|(addr, peer)| (*addr, &peer.id));
+        let candidacies = peers
+            .chain(me.map(|me| (own.addr, &me.id)))
+            .map(|(addr, id)| (addr, (id.clone(), is_witness(addr))));
+        let is_running = is_witness(own.addr);
+        let passed_over = candidates
+            .iter()
+            .map(|(position, _)| *position)
+            .take_while(|position| {
+                records.is_passed_over(*position, quorum, is_witness)
+                    || is_running && self.demoted_newcomers.contains(&position.addr)
+            });
+        let passed_over = Vec::from_iter(passed_over);
+        let first = candidates.get(passed_over.len());
         let reachable = candidates
             .iter()
             .filter(|(position, _)| !self.unreachable.contains(&position.addr));
         let leader = first
             .filter(|_| reachable.count() >= quorum)
-            .filter(|(position, _)| self.is_handover_done(*position, is_candidate));
-        let own_generation = self.view.me().map_or(0, |me| me.id.generation());
-        let is_running = candidates.iter().any(|(_, member)| member.is_me);
+            .filter(|(position, _)| self.is_handover_done(*position, is_candidate, is_witness));
+        let own_generation = me.map_or(0, |me| me.id.generation());
         let legacy_successor = candidates
             .iter()
             .filter(|(_, member)| is_running && !member.is_me)
@@ -208,21 +224,15 @@ impl<I: Addressable> Standings<I> {
             .values()
             .filter(|peer| peer.record.token > 0 && is_candidate(&peer.token_holder))
             .map(|peer| peer.record.token);
-        let needs_quorum = quorum > 1 && first.is_some_and(|(_, member)| member.is_me);
-        let turn = needs_quorum.then(|| {
-            let addrs = candidates.iter().map(|(position, _)| position.addr);
-            let peers = Vec::from_iter(addrs.filter(|addr| records.peers.contains_key(addr)));
-            Turn {
-                needed: quorum.saturating_sub(candidates.len() - peers.len()),
-                peers,
-                has_led: leader.is_some(),
-            }
-        });
         let is_leader_absent = leader.is_some_and(|(Position { addr, .. }, member)| {
             !member.is_me && member.value().is_some() && self.lacks_record(addr)
         });
         Tally {
-            turn,
+            overtaken: first
+                .is_some_and(|(_, member)| member.is_me)
+                .then_some(passed_over),
+            has_withdrawn: !is_running && self.announced.as_ref().is_some_and(is_candidate),
+            candidacies: candidacies.collect(),
             is_leader_absent,
             candidates: candidates.len(),
             leader: leader.map(|(_, member)| (*member).clone()),
@@ -242,12 +252,18 @@ impl<I: Addressable> Standings<I> {
         &self,
         first: Position,
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,
+        is_witness: impl Fn(MemberKey) -> bool,
     ) -> bool {
-        self.recent
-            .iter()
-            .all(|(position, was)| match position.addr == first.addr {
-                true => is_candidate(was),
-                false => *position > first || !is_candidate(was),
-            })
+        let is_own = first == self.records.own_position;
+        let is_announced = !is_own || self.announced.as_ref().is_none_or(is_candidate);
+        is_announced
+            && self
+                .recent
+                .iter()
+                .all(|was| match was.position.addr == first.addr {
+                    _ if was.witnesses.iter().copied().any(&is_witness) => true,
+                    true => is_candidate(&was.member),
+                    false => was.position > first || !is_candidate(&was.member),
+                })
     }
 }

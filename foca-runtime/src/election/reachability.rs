@@ -14,7 +14,7 @@ use foca_meta::QueryError;
 
 use crate::Addressable;
 use crate::election::member_key::MemberKey;
-use crate::election::ranking::{Records, Turn};
+use crate::election::ranking::Records;
 
 /// Number of consecutive pings that a peer must miss before the first candidate stops waiting for
 /// it. One would turn a burst of packet loss into a change of leader.
@@ -34,13 +34,12 @@ pub(crate) struct ReachabilityCheck<I> {
     /// Peers that are reachable again, and since when. They count only after the handover delay,
     /// because they may have elected another leader, which needs that long to demote this node.
     returned: VecDeque<(Instant, MemberKey)>,
-    pub(crate) turn: Option<Turn>,
     /// Whether there is a new reason to doubt the quorum, and so to ping all participants.
-    is_in_doubt: bool,
+    pub(crate) is_in_doubt: bool,
     was_probing_indirectly: bool,
-    /// Whether this node receives no datagrams at all.
-    is_isolated: bool,
-    probe_period: Duration,
+    /// A peer that refuted a suspicion although it missed pings, and how many it had missed then.
+    refuted: Option<(MemberKey, u32)>,
+    pub(crate) probe_period: Duration,
     /// Whether one-way links have been reported since a ping last got a response.
     is_one_way: bool,
 }
@@ -52,27 +51,20 @@ impl<I: Addressable> ReachabilityCheck<I> {
             pending: BTreeMap::new(),
             missed: BTreeMap::new(),
             returned: VecDeque::new(),
-            turn: None,
             is_in_doubt: false,
             was_probing_indirectly: false,
-            is_isolated: false,
+            refuted: None,
             probe_period: Duration::ZERO,
             is_one_way: false,
         }
     }
 
     /// Handles the state of the failure detector: whether a probe has failed since the previous
-    /// call, and whether the current one depends on relays.
+    /// call, and whether a first candidate's current one depends on relays.
     pub(crate) const fn on_probe(&mut self, has_failed: bool, is_indirect: bool) {
         // A first candidate that reaches its peers only through relays blocks the election.
-        let is_indirect = is_indirect && self.turn.is_some();
         let needs_relay = !replace(&mut self.was_probing_indirectly, is_indirect) && is_indirect;
         self.is_in_doubt |= has_failed || needs_relay;
-    }
-
-    pub(crate) const fn on_network(&mut self, is_isolated: bool, probe_period: Duration) {
-        self.is_isolated = is_isolated;
-        self.probe_period = probe_period;
     }
 
     /// Queues pings to all election participants if the quorum is in doubt. Returns whether a
@@ -110,52 +102,42 @@ impl<I: Addressable> ReachabilityCheck<I> {
         }
     }
 
-    /// Records that this node is first in line.
-    pub(crate) fn on_turn(&mut self, mut turn: Turn) {
-        // A successor may be on the minority side of a partition without knowing it yet.
-        self.is_in_doubt |= self.turn.is_none();
-        turn.has_led |= self.turn.as_ref().is_some_and(|turn| turn.has_led);
-        self.turn = Some(turn);
+    /// Returns whether a peer may still respond to its pings.
+    pub(crate) fn may_respond(&self, addr: &MemberKey) -> bool {
+        self.missed.get(addr) < Some(&MISSED_PINGS_MAX)
     }
 
-    /// Returns whether this node has led in its turn, and still has its quorum.
-    pub(crate) fn is_leading(&self, records: &Records<I>) -> bool {
-        self.turn.as_ref().is_some_and(|turn| {
-            let unreachable = self.unreachable();
-            turn.has_led && turn.is_met(records, |addr| !unreachable.contains(addr))
-        })
+    /// Handles a peer's refutation, which shows that gossip flows in both directions.
+    pub(crate) fn on_refuted(&mut self, addr: MemberKey) {
+        let missed = self.missed.get(&addr).map(|missed| (addr, *missed));
+        self.refuted = self.refuted.or(missed);
     }
 
-    /// Returns whether enough candidates are active for a quorum, but this node cannot reach them.
-    /// Another candidate may, and they all wait for this node as long as it is first in line.
-    pub(crate) fn is_blocking(&self, records: &Records<I>) -> bool {
-        let may_respond = |addr: &MemberKey| self.missed.get(addr) < Some(&MISSED_PINGS_MAX);
-        let is_blocking =
-            |turn: &Turn| turn.is_met(records, |_| true) && !turn.is_met(records, may_respond);
-        self.turn.as_ref().is_some_and(is_blocking)
-    }
-
-    /// Returns `true` once if this node receives datagrams, but no peer responds to it. Gossip can
-    /// keep such a node alive, while nobody can pull its election record.
+    /// Returns `true` once if no participant responds to this node, although one of them is
+    /// running. Gossip can keep such a node alive, while no peer can pull its election record.
     pub(crate) fn poll_one_way(&mut self, records: &Records<I>) -> bool {
-        let is_silent = |addr| self.missed.get(addr) >= Some(&ONE_WAY_PINGS);
-        let is_one_way =
-            !self.is_isolated && !self.missed.is_empty() && records.peers.keys().all(is_silent);
+        let has_missed = |addr, pings| self.missed.get(addr) >= Some(&pings);
+        // A peer that resumes after a pause refutes too, but then responds.
+        let is_running =
+            |(addr, missed): &(_, u32)| self.missed.get(addr) >= Some(&(missed + MISSED_PINGS_MAX));
+        let is_one_way = self.refuted.as_ref().is_some_and(is_running)
+            && records
+                .peers
+                .keys()
+                .all(|addr| has_missed(addr, ONE_WAY_PINGS));
         is_one_way && !replace(&mut self.is_one_way, true)
     }
 
-    /// Handles a completed ping, and repeats it if it was missed. Returns whether that can change
-    /// the result of an election.
+    /// Handles a completed ping, and repeats it if it was missed. Returns whether it was missed, or
+    /// `None` if the query was not a ping.
     pub(crate) fn on_response(
         &mut self,
         now: Instant,
         records: &Records<I>,
         query_id: u32,
         error: Option<&QueryError>,
-    ) -> bool {
-        let Some(peer) = self.pending.remove(&query_id) else {
-            return false;
-        };
+    ) -> Option<bool> {
+        let peer = self.pending.remove(&query_id)?;
         let addr = MemberKey::new(&peer);
         let is_active = records
             .peers
@@ -169,12 +151,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
             self.is_one_way &= !is_active;
             self.on_reached(now, addr);
         }
-        is_missed || self.awaits_turn()
-    }
-
-    /// Returns whether this node is first in line, but has not led yet.
-    fn awaits_turn(&self) -> bool {
-        self.turn.as_ref().is_some_and(|turn| !turn.has_led)
+        Some(is_missed)
     }
 
     fn on_reached(&mut self, now: Instant, addr: MemberKey) {
@@ -185,7 +162,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
 
     /// Handles a peer that is new, or `has_returned` after being unreachable or down.
     pub(crate) fn on_up(&mut self, now: Instant, addr: MemberKey, has_returned: bool) {
-        self.missed.remove(&addr);
+        self.on_departed(addr);
         if has_returned {
             self.returned.push_back((now, addr));
         }
@@ -193,13 +170,14 @@ impl<I: Addressable> ReachabilityCheck<I> {
 
     pub(crate) fn on_departed(&mut self, addr: MemberKey) {
         self.missed.remove(&addr);
+        self.refuted.take_if(|(refuted, _)| *refuted == addr);
     }
 
     /// Returns the active peers that do not count towards a quorum.
-    pub(crate) fn unreachable(&self) -> BTreeSet<MemberKey> {
+    pub(crate) fn unreachable(&self, is_successor: bool) -> BTreeSet<MemberKey> {
         let returned = self.returned.iter().map(|(_, addr)| addr);
         // A successor needs responses, because its pings may outlast the handover delay.
-        let pinged = self.pending.values().filter(|_| self.awaits_turn());
+        let pinged = self.pending.values().filter(|_| is_successor);
         let known = self.missed.keys().chain(returned).copied();
         known.chain(pinged.map(MemberKey::new)).collect()
     }

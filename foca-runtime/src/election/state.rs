@@ -4,20 +4,20 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_core::Instant;
+use foca_core::{Instant, State};
 use foca_meta::QueryError;
 
-use crate::election::demotions::Demotions;
+use crate::election::campaign::{CampaignId, Turn};
+use crate::election::campaigns::Campaigns;
 use crate::election::down_peers::DownPeers;
 use crate::election::handover::Handover;
 use crate::election::member_key::MemberKey;
-use crate::election::ranking::{Participant, Position, Records, Standings, Turn};
+use crate::election::ranking::{Participant, Position, Records, Standings, Superseded, Tally};
 use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::Record;
 use crate::election::stability::Stability;
 use crate::election::token::Token;
 use crate::election::{Action, Context, MemberTable};
-use crate::log_throttle::LogThrottle;
 use crate::view::publisher::MemberChange;
 use crate::{Addressable, GoneReason, MemberView, View};
 
@@ -31,14 +31,10 @@ pub(crate) struct ElectionState<I: Addressable> {
     token: Token,
     /// The greatest fencing token of any departed peer.
     departed_token: u64,
-    demotions: Demotions,
+    pub(crate) campaigns: Campaigns<I>,
     down_peers: DownPeers<I>,
-    /// Whether any election of this node requires a quorum.
-    pub(crate) has_quorum: bool,
     pub(crate) reachability: ReachabilityCheck<I>,
     handover: Handover<I>,
-    /// The most recently computed generation of the next candidate that runs version 0.1.0.
-    legacy_successor: Option<u64>,
     /// After a step-down, this node also moves behind the members that it learns of until this
     /// time, because its successor may have started without being in its view yet.
     stays_last_until: Instant,
@@ -52,7 +48,8 @@ pub(crate) struct ElectionState<I: Addressable> {
     must_renew: bool,
     /// Whether the record may differ from `published`.
     must_publish: bool,
-    pub(crate) blocked_log: LogThrottle,
+    /// Whether peers would name the wrong leader for as long as the rate limit delayed the metadata.
+    must_flush: bool,
 }
 
 /// Handlers for view changes.
@@ -82,19 +79,17 @@ impl<I: Addressable> ElectionState<I> {
             identity: identity.clone(),
             token: Token::new(addr, identity.generation()),
             departed_token: 0,
-            demotions: Demotions::default(),
+            campaigns: Campaigns::new(),
             down_peers: DownPeers::new(),
-            has_quorum: false,
             reachability: ReachabilityCheck::new(),
             handover: Handover::new(stability.changed_at),
-            legacy_successor: None,
             stays_last_until: Instant::ZERO,
             is_newcomer: true,
             is_dirty: true,
             has_changed: false,
             must_renew: false,
             must_publish: false,
-            blocked_log: LogThrottle::default(),
+            must_flush: false,
         }
     }
 
@@ -122,9 +117,9 @@ impl<I: Addressable> ElectionState<I> {
             }
             // Peers decide by this entry whether we are a candidate, so the handover delay counts
             // from its change.
-            MemberChange::Published(member) => {
+            MemberChange::Published { member, bytes } => {
                 if let Some(before) = self.announced.take().filter(|before| *before != member) {
-                    self.remember(now, &before);
+                    self.remember(now, &before, bytes);
                     self.is_dirty = true;
                 }
                 self.announced = Some(member);
@@ -146,11 +141,25 @@ impl<I: Addressable> ElectionState<I> {
             return;
         }
         if let Some(before) = before {
-            self.remember(now, before);
+            self.remember(now, before, 0);
         }
         let addr = MemberKey::new(&member.id);
         if before.is_none_or(|before| before.id != member.id) {
-            self.on_up(now, addr, &member.id);
+            let down_peer = self.down_peers.on_up(&member.id);
+            if self.campaigns.any_with_quorum(|_| true) {
+                self.reachability.on_up(now, addr, down_peer.is_some());
+            }
+            self.campaigns.on_up(
+                now,
+                &member.id,
+                down_peer.as_ref(),
+                &self.records,
+                &self.reachability,
+            );
+        } else if before.is_some_and(|before| before.state != member.state)
+            && member.state == State::Alive
+        {
+            self.reachability.on_refuted(addr);
         }
         if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
             self.handover.add_newcomer(now, addr);
@@ -160,42 +169,21 @@ impl<I: Addressable> ElectionState<I> {
         }
         let known = self.remove_record(addr);
         if let Some(record) = record {
-            let has_new_token = |known: &Participant<I>| known.record.token != record.token;
-            if known.as_ref().is_some_and(has_new_token) && !self.demotions.contains(addr) {
-                // The peer may have taken over. If not, the next evaluation starts a new turn.
-                self.reachability.turn = None;
-            }
+            let has_new_token = known
+                .as_ref()
+                .is_some_and(|known| known.record.token != record.token);
             let participant = Participant::new(member, record, known);
             Arc::make_mut(&mut self.records)
                 .peers
                 .insert(addr, participant);
+            if has_new_token {
+                self.campaigns.on_token(addr, &self.records);
+            }
         } else if let Some(known) = known {
             self.departed_token = self.departed_token.max(known.record.token);
         }
-        self.demotions
+        self.campaigns
             .on_rank(addr, Some(self.records.position(member).rank));
-    }
-
-    /// Handles a peer that has joined, restarted, or returned after being declared down.
-    fn on_up(&mut self, now: Instant, addr: MemberKey, id: &I) {
-        let down_peer = self.down_peers.on_up(id);
-        if self.has_quorum {
-            self.reachability.on_up(now, addr, down_peer.is_some());
-            // Only one side of a partition has a quorum, so its leader need not guess who was cut
-            // off. It keeps every such peer behind itself, whatever the peer's clock.
-            if self.reachability.is_leading(&self.records) {
-                let rank = down_peer.and_then(|peer| peer.rank).unwrap_or_default();
-                self.demotions
-                    .insert(addr, rank.max(self.records.own_position.rank));
-            }
-        } else if let Some(down_peer) = down_peer {
-            if down_peer.was_isolated || down_peer.was_in_minority() {
-                // The other side of the partition has had a leader, and is about to demote us.
-                self.handover.restart(now);
-            }
-            self.demotions
-                .on_return(now, addr, &down_peer, &self.records);
-        }
     }
 
     /// Handles a member that failed or left. `members` is the number of remaining active members.
@@ -208,12 +196,12 @@ impl<I: Addressable> ElectionState<I> {
         is_isolated: bool,
     ) {
         self.is_dirty = true;
-        self.remember(now, member);
+        self.remember(now, member, 0);
         if member.is_me {
             return;
         }
         let addr = MemberKey::new(&member.id);
-        self.demotions.on_rank(addr, None);
+        self.campaigns.on_rank(addr, None);
         self.reachability.on_departed(addr);
         let known = self.remove_record(addr);
         let token = known.as_ref().map_or(0, |peer| peer.record.token);
@@ -234,14 +222,22 @@ impl<I: Addressable> ElectionState<I> {
     }
 
     /// Keeps a superseded view entry until the handover delay has passed.
-    fn remember(&mut self, now: Instant, was: &MemberView<I>) {
+    fn remember(&mut self, now: Instant, was: &MemberView<I>, unsent_bytes: u32) {
         let position = self.records.position(was);
-        let is_demoted_newcomer =
-            self.demotions.contains(position.addr) && self.handover.is_newcomer(position.addr);
-        if was.is_me || !(is_demoted_newcomer || self.records.is_demoted(position)) {
-            self.handover
-                .remember(now, self.records.own_position, position, was);
+        let own = self.records.own_position;
+        let mut witnesses = Vec::from_iter(self.records.witnesses(position).filter(|_| !was.is_me));
+        let mut campaigns = self.campaigns.iter();
+        if self.handover.is_newcomer(position.addr)
+            && campaigns.any(|campaign| campaign.demotions.contains(position.addr))
+        {
+            witnesses.push(own.addr);
         }
+        let was = Superseded {
+            position,
+            member: was.clone(),
+            witnesses,
+        };
+        self.handover.remember(now, own, was, unsent_bytes);
     }
 }
 
@@ -265,30 +261,41 @@ impl<I: Addressable> ElectionState<I> {
             }
         }
         self.settle(context);
-        self.is_dirty |= self.demotions.handle_timeout(now, &self.records);
-        self.is_dirty |=
-            self.has_quorum && self.reachability.run(now, handover_delay, &self.records);
+        self.is_dirty |= self
+            .campaigns
+            .handle_timeout(now, handover_delay, &self.records);
+        self.is_dirty |= self.campaigns.any_with_quorum(|_| true)
+            && self.reachability.run(now, handover_delay, &self.records);
         if !take(&mut self.is_dirty) {
             return;
         }
         self.has_changed = true;
         self.down_peers.retain(|addr| members.contains(addr));
-        let demotions = self.demotions.list(&self.records);
+        let demotions = self.campaigns.demotions(&self.records);
         if demotions != self.records.own.demotions {
             Arc::make_mut(&mut self.records).own.demotions = demotions;
         }
         let own = self.records.own_position;
         let must_yield = self.is_newcomer && self.records.has_incumbent_behind(own);
-        let is_blocking = self.reachability.is_blocking(&self.records);
-        let is_one_way = self.reachability.poll_one_way(&self.records);
-        if must_yield || is_blocking || is_one_way || self.records.is_demoted(own) {
+        let records = &*self.records;
+        let is_blocking = self.campaigns.is_blocking(now, records, &self.reachability);
+        let is_one_way = self.reachability.poll_one_way(records);
+        // One election does not unseat the leader of another.
+        let prospect = || self.campaigns.prospect(records, &self.reachability);
+        let is_demoted = records.is_demoted(own) && prospect() != Some(Turn::Led);
+        let is_one_way = is_one_way && prospect().is_none();
+        if must_yield || is_demoted || is_blocking || is_one_way {
             // A demotion ends only when the rank changes, even if we are last already.
             self.move_to_back(now, members, own.rank);
             self.settle(context);
         }
         self.must_publish = self.published.as_ref() != Some(&self.records.own);
         let rank = self.records.own_position.rank;
-        self.must_renew = is_one_way || self.legacy_successor.is_some_and(|next| next <= rank);
+        self.must_renew = is_one_way
+            || self
+                .campaigns
+                .iter()
+                .any(|campaign| campaign.must_renew(rank));
     }
 
     pub(crate) fn poll_action(&mut self) -> Option<Action<I>> {
@@ -297,12 +304,12 @@ impl<I: Addressable> ElectionState<I> {
         }
         if take(&mut self.must_publish) {
             let own = &self.records.own;
-            // Peers would name the wrong leader for as long as the rate limit delayed these.
-            let is_urgent = self.published.replace(own.clone()).is_none_or(|before| {
-                (before.rank, &before.demotions) != (own.rank, &own.demotions)
-            });
-            let record = own.to_string();
-            return Some(Action::Publish { record, is_urgent });
+            let before = self.published.replace(own.clone());
+            self.must_flush |= before.is_none_or(|before| own.is_urgent(&before));
+            return Some(Action::Publish(own.to_string()));
+        }
+        if take(&mut self.must_flush) {
+            return Some(Action::Flush);
         }
         let rank = self.records.own_position.rank;
         if take(&mut self.must_renew) && rank > self.identity.generation() {
@@ -322,25 +329,14 @@ impl<I: Addressable> ElectionState<I> {
         take(&mut self.has_changed)
     }
 
-    pub(crate) fn set_legacy_successor(&mut self, generation: Option<u64>) {
-        // Mark dirty only if needed: a run wakes all elections, and two that disagree would loop.
-        let rank = self.records.own_position.rank;
-        self.is_dirty |=
-            rank > self.identity.generation() && generation.is_some_and(|next| next <= rank);
-        self.legacy_successor = generation;
-    }
-
-    /// Records that this node is first in line in an election with a quorum.
-    pub(crate) fn on_turn(&mut self, turn: Turn) {
-        self.reachability.on_turn(turn);
-        self.is_dirty |= self.reachability.is_blocking(&self.records);
-    }
-
     /// Handles a completed query, in case it is a reachability ping.
     pub(crate) fn on_response(&mut self, now: Instant, query_id: u32, error: Option<&QueryError>) {
-        self.is_dirty |= self
+        let result = self
             .reachability
             .on_response(now, &self.records, query_id, error);
+        self.is_dirty |= result.is_some_and(|is_missed| {
+            is_missed || self.campaigns.any_with_quorum(|turn| turn == Turn::First)
+        });
     }
 
     /// Expires the handover delays that have elapsed.
@@ -356,13 +352,10 @@ impl<I: Addressable> ElectionState<I> {
         self.rank_behind(known.fold(floor.max(members.latest_generation()), u64::max));
         let records = Arc::make_mut(&mut self.records);
         records.own.has_yielded = true;
-        // Our demotions of peers were decided on the losing side of the partition.
         records.own.demotions.clear();
-        self.demotions = Demotions::default();
-        self.reachability.turn = None;
+        self.campaigns.reset();
         self.down_peers.retain(|_| false);
         self.handover.restart(now);
-        self.is_newcomer = false;
         self.is_dirty = true;
     }
 
@@ -387,8 +380,39 @@ impl<I: Addressable> ElectionState<I> {
         self.is_dirty = true;
     }
 
+    /// Acts on the result of an election's filter. Returns the fencing token if this node leads.
+    pub(crate) fn conclude(
+        &mut self,
+        context: &Context<'_, I>,
+        id: &CampaignId,
+        tally: Tally<I>,
+    ) -> Option<u64> {
+        self.must_flush |= tally.has_withdrawn;
+        let campaign = self.campaigns.get(id);
+        let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
+        let floor = tally.token_floor;
+        let rank = self.records.own_position.rank;
+        let had_to_renew = campaign.must_renew(rank);
+        let was_waiting = campaign.turn == Turn::Waiting;
+        // Another thread may have stepped down or reported a rejection since the snapshot.
+        let is_current = self.handover.is_settled() && campaign.paused_at.is_none();
+        campaign.update(context, tally, is_current);
+        if was_waiting && campaign.turn != Turn::Waiting && campaign.has_quorum() {
+            // A successor may be on the minority side of a partition without knowing it yet.
+            self.reachability.is_in_doubt = true;
+        }
+        // Mark dirty only if needed, because a run wakes all elections, which come back here.
+        self.is_dirty |=
+            campaign.must_renew(rank) && !had_to_renew && rank > self.identity.generation()
+                || self.campaigns.demotions(&self.records) != self.records.own.demotions
+                || self
+                    .campaigns
+                    .is_blocking(context.now, &self.records, &self.reachability);
+        (leads && is_current).then(|| self.claim(context.now, floor))
+    }
+
     /// Returns this node's fencing token, and publishes it so that later leaders pick greater ones.
-    pub(crate) fn claim(&mut self, now: Instant, floor: u64) -> u64 {
+    fn claim(&mut self, now: Instant, floor: u64) -> u64 {
         self.token.raise_above(floor.max(self.departed_token));
         self.publish_token();
         if self.records.own.has_yielded {
@@ -398,10 +422,10 @@ impl<I: Addressable> ElectionState<I> {
         self.token.take(now)
     }
 
-    pub(crate) fn on_rejected(&mut self, now: Instant, stored_token: u64) {
+    pub(crate) fn on_rejected(&mut self, now: Instant, id: &CampaignId, stored_token: u64) {
         if self.token.raise_above(stored_token) {
             // The rejection may be the first sign that another member has taken over.
-            self.handover.restart(now);
+            self.campaigns.pause(now, id);
             self.publish_token();
         }
     }
@@ -426,36 +450,41 @@ impl<I: Addressable> ElectionState<I> {
         }
     }
 
-    pub(crate) const fn is_settled(&self) -> bool {
-        self.handover.is_settled()
-    }
-
     pub(crate) const fn changes_forgotten(&self) -> u64 {
         self.handover.changes_forgotten
     }
 
-    pub(crate) fn standings(&self, view: View<I>) -> Standings<I> {
+    /// Returns the inputs to an election, or `None` while this node cannot tell who leads it.
+    pub(crate) fn standings(
+        &mut self,
+        id: &CampaignId,
+        quorum: usize,
+        view: View<I>,
+    ) -> Option<Standings<I>> {
+        let campaign = self.campaigns.get(id);
+        campaign.quorum = quorum;
+        if !self.handover.is_settled() || campaign.paused_at.is_some() {
+            return None;
+        }
         let newcomers = self.handover.newcomers();
         let demoted = newcomers
             .iter()
-            .filter(|addr| self.demotions.contains(**addr));
-        let mut recent = self.handover.recent();
-        let announced = self.announced.iter().cloned();
-        recent.extend(announced.map(|member| (self.records.own_position, member)));
-        Standings {
+            .filter(|addr| campaign.demotions.contains(**addr));
+        Some(Standings {
             view,
+            quorum,
             records: Arc::clone(&self.records),
-            unreachable: self.reachability.unreachable(),
-            legacy_successor: self.legacy_successor,
+            unreachable: self.reachability.unreachable(campaign.turn == Turn::First),
             demoted_newcomers: demoted.copied().collect(),
             newcomers,
-            recent,
-        }
+            recent: self.handover.recent(),
+            announced: self.announced.clone(),
+        })
     }
 
     /// Returns the time at which the next handover delay ends or a deferred demotion is due.
     pub(crate) fn poll_timeout(&self, handover_delay: Duration) -> Option<Instant> {
-        let deferred = self.demotions.poll_timeout();
+        let deferred = self.campaigns.poll_timeout(handover_delay);
         let returned = self.reachability.poll_timeout(handover_delay);
         [
             deferred,

@@ -9,7 +9,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::election::Context;
-use crate::election::ranking::Tally;
+use crate::election::campaign::CampaignId;
 use crate::election::state::ElectionState;
 use crate::notify::Watch;
 use crate::view::publisher::Latest;
@@ -56,6 +56,7 @@ pub struct Election<
     node: Handle<I, C, B>,
     is_candidate: Arc<Filter<I>>,
     quorum: usize,
+    campaign: CampaignId,
     latest: Watch<Latest<I>>,
     /// The leader, and this node's fencing token if it leads, as most recently reported by
     /// [`changed`](Self::changed).
@@ -82,9 +83,8 @@ where
     #[must_use]
     pub fn quorum(mut self, candidates: usize) -> Self {
         self.quorum = candidates;
-        if candidates > 1 {
-            self.node.elect(|election, _| election.has_quorum = true);
-        }
+        self.node
+            .elect(|election, _| election.campaigns.get(&self.campaign).quorum = candidates);
         self
     }
 
@@ -129,12 +129,13 @@ where
     /// Reports that the external store rejected a write because it has seen the fencing token
     /// `stored_token`.
     ///
-    /// This node pauses its leadership for the handover delay to learn whether another member has
+    /// This node pauses its leadership of this election for the handover delay to learn whether another member has
     /// taken over. If none has, it leads again with a greater token. A `stored_token` below the
     /// current token is stale and is ignored.
     pub fn rejected(&self, stored_token: u64) {
-        self.node
-            .elect(|election, context| election.on_rejected(context.now, stored_token));
+        self.node.elect(|election, context| {
+            election.on_rejected(context.now, &self.campaign, stored_token)
+        });
     }
 
     /// Moves this node to the back of the line of succession in all its elections, so that the next
@@ -147,7 +148,7 @@ where
 
     fn evaluate(&self) -> Outcome<I> {
         self.node
-            .evaluate_election(&*self.is_candidate, self.quorum)
+            .evaluate_election(&self.campaign, &*self.is_candidate, self.quorum)
     }
 
     async fn wait_for<T>(&self, check: impl Fn(Outcome<I>) -> Option<T>) -> Result<T, Ended> {
@@ -170,6 +171,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Clone for Election<I, C, B> 
             node: self.node.clone(),
             is_candidate: Arc::clone(&self.is_candidate),
             quorum: self.quorum,
+            campaign: self.campaign.clone(),
             latest: self.latest.clone(),
             seen: self.seen.clone(),
         }
@@ -200,11 +202,13 @@ where
         &self,
         candidates: impl Fn(&MemberView<I>) -> bool + Send + Sync + 'static,
     ) -> Election<I, C, B> {
-        self.elect(|_, _| ());
+        let campaign = CampaignId::default();
+        self.elect(|election, _| _ = election.campaigns.get(&campaign));
         Election {
             node: self.clone(),
             is_candidate: Arc::new(candidates),
             quorum: 1,
+            campaign,
             latest: self.shared().latest().watch(),
             seen: (None, None),
         }
@@ -222,60 +226,27 @@ where
 
     pub(super) fn evaluate_election(
         &self,
+        campaign: &CampaignId,
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,
         quorum: usize,
     ) -> Outcome<I> {
-        self.shared().latest();
-        let Some(standings) = self.shared().command(|state, _| state.engine.standings()) else {
+        let shared = self.shared();
+        shared.latest();
+        let standings =
+            shared.command(|state, _| state.engine.standings(campaign, quorum, shared.suspended()));
+        let Some(tally) = standings.map(|standings| standings.tally(is_candidate)) else {
             return (None, None);
         };
-        let tally = standings.tally(is_candidate, quorum);
-        self.warn_if_blocked(&tally, quorum.max(1));
-        if tally.legacy_successor != standings.legacy_successor {
-            self.elect(|election, _| election.set_legacy_successor(tally.legacy_successor));
-        }
-        let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
-        if !leads && tally.turn.is_none() {
-            return (tally.leader, None);
-        }
-        let token = self.elect(|election, context| {
-            // Another thread may have stepped down since the snapshot.
-            if !election.is_settled() {
-                return None;
-            }
-            if let Some(turn) = tally.turn {
-                election.on_turn(turn);
-            }
-            leads.then(|| election.claim(context.now, tally.token_floor))
+        let leader = tally.leader.clone();
+        let token = self.elect(|election, context| election.conclude(context, campaign, tally));
+        let leadership = leader.as_ref().zip(token.flatten()).map(|(leader, token)| {
+            let holder = format!("{}#{}", leader.id.endpoint(), leader.id.generation());
+            Leadership { token, holder }
         });
-        let (Some(leader), Some(token)) = (tally.leader, token.flatten()) else {
-            return (None, None);
-        };
-        let holder = format!("{}#{}", leader.id.endpoint(), leader.id.generation());
-        (Some(leader), Some(Leadership { token, holder }))
-    }
-
-    /// Logs the obstacles that an election cannot overcome by itself.
-    fn warn_if_blocked(&self, tally: &Tally<I>, quorum: usize) {
-        let candidates = tally.candidates;
-        let is_blocked = tally.is_leader_absent || candidates < quorum;
-        if !is_blocked
-            || self.elect(|election, context| election.blocked_log.admit(context.now)) != Some(true)
-        {
-            return;
-        }
-        match &tally.leader {
-            Some(leader) => tracing::warn!(
-                leader = %leader.id.endpoint(),
-                "the first candidate has not joined the election, so no member leads unless it \
-                 runs 0.1.0"
-            ),
-            None => tracing::warn!(
-                candidates,
-                quorum,
-                "the election has no leader, because too few active members match its filter"
-            ),
-        }
+        (
+            leader.filter(|leader| !leader.is_me || leadership.is_some()),
+            leadership,
+        )
     }
 }
 

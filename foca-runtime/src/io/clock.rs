@@ -9,18 +9,36 @@ use foca_core::Instant;
 
 /// A shareable function that reads the time of an [`Io`](crate::io::Io) from any thread.
 #[derive(Clone)]
-pub struct Clock(Arc<dyn Fn() -> Instant + Send + Sync>);
+pub struct Clock {
+    now: Arc<dyn Fn() -> Instant + Send + Sync>,
+    suspended: fn() -> Duration,
+}
 
 impl Clock {
     /// Creates a clock that calls `now`, which must agree with [`Io::now`](crate::io::Io::now).
     pub fn new(now: impl Fn() -> Instant + Send + Sync + 'static) -> Self {
-        Self(Arc::new(now))
+        Self {
+            now: Arc::new(now),
+            suspended: || Duration::ZERO,
+        }
+    }
+
+    /// Sets the function behind [`Io::suspended`](crate::io::Io::suspended), usually
+    /// [`suspended`](crate::io::suspended()). Without it, a leader whose machine resumes still leads
+    /// until its driver has run.
+    #[must_use]
+    pub fn with_suspended(self, suspended: fn() -> Duration) -> Self {
+        Self { suspended, ..self }
+    }
+
+    pub(crate) fn suspended(&self) -> Duration {
+        (self.suspended)()
     }
 
     /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Instant {
-        (self.0)()
+        (self.now)()
     }
 }
 

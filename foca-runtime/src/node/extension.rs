@@ -72,7 +72,7 @@ impl<I: Addressable> Extension<I> {
             tracing::warn!(
                 "peers will see this member's metadata change only after {delay:.0?}, because the cluster's changes \
                  exceed the rate limit: change tags and metadata less often, make them smaller, or raise \
-                 `spread_bytes_per_second` on all members"
+                 `spread_bytes_per_second` and `answers_bytes_per_second` on all members"
             );
         }
         if is_name_ignored && self.ignored_name_log.admit(now) {

@@ -68,22 +68,25 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Publishes this node's election record, and repairs lost metadata every `repair_interval`
-    /// from now on. An urgent record skips the rate limit.
+    /// from now on.
     pub(crate) fn set_election_record(
         &mut self,
         now: Instant,
         record: String,
-        is_urgent: bool,
         repair_interval: Duration,
     ) -> Result<(), MetaError> {
         self.update_local_meta(now, |own| own.election = Some(record))?;
         if let Some(meta) = &mut self.extension.meta {
             meta.limit_anti_entropy_interval(repair_interval);
-            if is_urgent {
-                meta.publish_now(now, &self.foca);
-            }
         }
         Ok(())
+    }
+
+    /// Publishes the metadata that waits for the rate limit.
+    pub(crate) fn publish_meta_now(&mut self, now: Instant) {
+        if let Some(meta) = &mut self.extension.meta {
+            meta.publish_now(now, &self.foca);
+        }
     }
 
     /// Broadcasts a user event to all members. See

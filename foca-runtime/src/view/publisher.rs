@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Event, Instant, Member, State, Status};
-use foca_meta::Meta;
 
 use crate::config::Retention;
 use crate::metadata::tags::split_election;
@@ -43,7 +42,11 @@ pub(crate) enum MemberChange<I> {
     },
     /// The entry that peers have of this node. It lags behind the view while the rate limit delays
     /// a change.
-    Published(MemberView<I>),
+    Published {
+        member: MemberView<I>,
+        /// The bytes that each peer has to fetch for this change.
+        bytes: u32,
+    },
 }
 
 pub(crate) struct Publisher<I: Addressable> {
@@ -56,6 +59,8 @@ pub(crate) struct Publisher<I: Addressable> {
     changes: Option<Vec<MemberChange<I>>>,
     /// The identity and value behind the most recent [`MemberChange::Published`].
     published: Option<(I, Arc<[u8]>)>,
+    /// [`foca_meta::Meta::published_bytes`] at that time.
+    published_bytes: u32,
     /// Whether the view may need publishing. Most rounds of the I/O loop change nothing.
     is_dirty: bool,
     was_ready: bool,
@@ -86,6 +91,7 @@ impl<I: Addressable> Publisher<I> {
             awaits_metadata: !node.is_ready(),
             changes: None,
             published: None,
+            published_bytes: 0,
             is_dirty: true,
             was_ready: false,
             latest: Watched::new(latest),
@@ -354,13 +360,19 @@ impl<I: Addressable> Publisher<I> {
         node: &Node<I, C, B>,
     ) -> Vec<MemberChange<I>> {
         let id = node.identity();
-        if let Some(value) = node.meta().and_then(Meta::published)
+        if let Some(meta) = node.meta()
+            && let Some(value) = meta.published()
             && !matches!(&self.published, Some((known, bytes)) if known == id && Arc::ptr_eq(bytes, value))
         {
             self.published = Some((id.clone(), Arc::clone(value)));
             let member = MemberView::new(id.clone(), State::Alive, true);
             let member = member.with_meta(Some(&split_hidden(value).0), node.meta_decoder());
-            self.report(|| MemberChange::Published(member));
+            let before = std::mem::replace(&mut self.published_bytes, meta.published_bytes());
+            let bytes = self
+                .published_bytes
+                .wrapping_sub(before)
+                .min(value.len() as u32);
+            self.report(|| MemberChange::Published { member, bytes });
         }
         self.changes
             .as_mut()

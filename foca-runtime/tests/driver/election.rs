@@ -151,6 +151,7 @@ fn one_step_down_overtakes_a_stray_writer() {
     assert!(stored < EPOCH + 86_400_000, "{stored}");
 }
 
+/// Rule: LEAD-11
 #[test]
 fn rejected_leader_outbids_any_token_after_the_handover_delay() {
     let mut workers = Workers::start(3);
@@ -358,6 +359,27 @@ fn newcomer_with_a_slow_clock_goes_to_the_back() {
     assert_eq!(workers.leader(), (0, EPOCH));
 }
 
+/// Rule: LEAD-6
+#[test]
+fn former_leader_that_restarts_with_a_slow_clock_stays_behind_the_leader() {
+    let mut workers = Workers::start(4);
+    let seed = workers.members[0].handle.clone();
+    seed.set_tags([("role", "seed")]).unwrap();
+    workers.run(3 * SECOND);
+    assert_eq!(workers.leader().0, 1);
+    workers.members[1].handle.leave();
+    workers.run(3 * SECOND);
+    workers.members[1].driver = None;
+    let leader = workers.leader();
+    workers.members[1] = workers.net.start(1, EPOCH - 60_000, |node| {
+        let node = node.config(Config::lan()).seeds([Net::addr(0)]);
+        node.tags([("role", "worker")])
+    });
+    let _ = workers.members[1].handle.leading(is_worker);
+    workers.run(10 * SECOND);
+    assert_eq!(workers.leader(), leader);
+}
+
 /// A rolling deployment: the replacement starts, and the leader hands over to it, perhaps before
 /// it has heard of it.
 #[test]
@@ -400,6 +422,7 @@ fn newcomer_with_a_slow_clock_yields_to_a_leader_that_once_stepped_down() {
     assert_eq!(workers.leader(), leader);
 }
 
+/// Rule: LEAD-1
 #[test]
 fn senior_member_that_becomes_a_candidate_waits_for_the_leader_to_stop() {
     let mut workers = Workers::start(2);

@@ -99,6 +99,7 @@ impl Cluster {
     }
 }
 
+/// Rule: LEAD-6
 #[test]
 fn first_candidate_without_its_quorum_steps_down_while_its_application_sleeps() {
     for seed in 0..6 {
@@ -111,6 +112,7 @@ fn first_candidate_without_its_quorum_steps_down_while_its_application_sleeps() 
     }
 }
 
+/// Rule: LEAD-9
 #[test]
 fn first_candidate_with_only_one_way_links_steps_down_once() {
     let mut cluster = Cluster::start(5, 0);
@@ -189,6 +191,7 @@ fn successor_in_a_minority_waits_for_its_pings() {
     }
 }
 
+/// Rule: LEAD-8
 #[test]
 fn returned_peer_counts_after_two_probe_periods() {
     let mut cluster = Cluster::start(2, 0);
@@ -264,6 +267,7 @@ fn leader_keeps_leading_while_it_changes_its_tags_on_every_request() {
     }
 }
 
+/// Rule: LEAD-2
 #[test]
 fn candidacy_counts_only_once_it_is_published() {
     let mut settings = MetaSettings::default();
@@ -291,5 +295,19 @@ fn step_down_does_not_wait_for_the_rate_limit() {
     cluster.set_tags(0, "worker", &"x".repeat(10_000));
     cluster.elections[0].step_down();
     cluster.run(3 * SECOND);
+    assert_eq!(cluster.leaders(), [1]);
+}
+
+/// Rule: LEAD-10
+#[test]
+fn drain_does_not_wait_for_the_rate_limit() {
+    let mut settings = MetaSettings::default();
+    settings.spread_bytes_per_second = NonZeroU32::new(1_000).unwrap();
+    let mut cluster = Cluster::with_settings(3, 0, settings);
+    cluster.run(10 * SECOND);
+    cluster.set_tags(0, "worker", &"x".repeat(10_000));
+    cluster.set_tags(0, "drained", &"x".repeat(10_000));
+    assert_eq!(cluster.leaders(), [0; 0]);
+    cluster.run(SECOND * 5 / 2);
     assert_eq!(cluster.leaders(), [1]);
 }

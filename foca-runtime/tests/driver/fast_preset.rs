@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Config, Event, Liveness};
+use foca_runtime::{Config, Event, Liveness, MemberView};
 
 use crate::mock_io::MockMember;
 use crate::sim::{Member, Net};
@@ -94,6 +94,42 @@ fn pause_that_outlasts_a_failover_interrupts_the_leader() {
         member.run(&mut [&mut peer], STEP);
         assert_eq!(member.handle.driver_stats().stalls, u64::from(is_stall));
     }
+}
+
+/// Rule: LEAD-2
+#[test]
+fn candidacy_that_comes_with_a_large_change_waits_for_it_to_spread() {
+    let net = Net::new();
+    net.set_latency(Duration::from_millis(20));
+    let mut members = start(&net, &Config::fast());
+    let is_worker = |peer: &MemberView| peer.tag("role") == "worker";
+    let elections = members
+        .iter()
+        .map(|member| member.handle.election(is_worker));
+    let elections = Vec::from_iter(elections);
+    let leaders = || Vec::from_iter((0..3).filter(|n| elections[*n].leadership().is_some()));
+    let senior = members[0].handle.clone();
+    let mut undrain = |shards: &str| {
+        senior.set_tag("role", "drained").unwrap();
+        run(&net, &mut members, SECOND);
+        assert_eq!(leaders(), [1]);
+        senior
+            .set_tags([("role", "worker"), ("shards", shards)])
+            .unwrap();
+        let steps = (1..1_000).find(|_| {
+            run(&net, &mut members, STEP / 5);
+            assert_ne!(leaders(), [0, 1]);
+            leaders() == [0]
+        });
+        run(&net, &mut members, SECOND);
+        STEP / 5 * steps.expect("a handover")
+    };
+    let shards = "x".repeat(65_000);
+    assert!(undrain(&shards) < 7 * SECOND);
+    assert!(
+        undrain(&shards) < SECOND / 2,
+        "a small change of a large value"
+    );
 }
 
 #[test]

@@ -28,6 +28,7 @@ mod read_priority;
 mod ready;
 mod roster;
 mod seed_aliases;
+mod several_elections;
 mod shutdown;
 mod sim;
 mod socket_errors;

@@ -1,5 +1,6 @@
 //! A member with injectable OS errors and a clock that its handles can read.
 
+use std::cell::Cell;
 use std::future::Future as _;
 use std::io;
 use std::net::SocketAddr;
@@ -14,6 +15,11 @@ use foca_runtime::testing::Heard;
 use foca_runtime::{Config, Driver, NodeConfig, NodeId, PostcardCodec, start};
 
 use crate::sim::{Member, MemberHandle, Net, SimIo};
+
+thread_local! {
+    /// The total time that the machine has been suspended.
+    pub(crate) static SUSPENDED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
 
 /// The errors to inject, as `errno` values.
 #[derive(Default)]
@@ -87,11 +93,14 @@ impl Io for MockIo {
         self.inner.poll_sleep(cx, deadline)
     }
 
+    fn suspended(&self) -> Duration {
+        SUSPENDED.get()
+    }
+
     fn clock(&self) -> Option<Clock> {
         let control = Arc::clone(&self.control);
-        Some(Clock::new(move || {
-            Instant::from_micros(control.now_micros.load(Ordering::Relaxed))
-        }))
+        let now = move || Instant::from_micros(control.now_micros.load(Ordering::Relaxed));
+        Some(Clock::new(now).with_suspended(|| SUSPENDED.get()))
     }
 }
 

@@ -113,6 +113,10 @@ impl Net {
         self.0.borrow_mut().loss_every = loss_every;
     }
 
+    pub(crate) fn set_latency(&self, latency: Duration) {
+        self.0.borrow_mut().latency = latency;
+    }
+
     /// Drops all datagrams between two groups of sockets, in both directions.
     pub(crate) fn cut(&self, left: &[u16], right: &[u16]) {
         self.cut_one_way(left, right);

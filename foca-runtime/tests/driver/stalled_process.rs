@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use foca_runtime::Status;
 use foca_runtime::io::Instant;
+use foca_runtime::{Config, Status};
 
 use crate::log::Log;
+use crate::mock_io::{MockMember, SUSPENDED};
 use crate::sim::{Member, Net, is_suspicion};
 
 /// Stalls the first member by running only the second for `duration`.
@@ -86,4 +87,17 @@ fn flapping_member_logs_the_cause() {
     net.socket(0, |socket| socket.suspended += Duration::from_secs(600));
     net.run(&mut [&mut first, &mut second], Duration::from_secs(1));
     assert_eq!(lines("this process was stalled for at least 600.0 s"), 1);
+}
+
+#[test]
+fn leader_does_not_lead_after_a_suspend_before_its_driver_has_run() {
+    SUSPENDED.set(Duration::from_secs(3_600));
+    let mut member = MockMember::new(&Net::new(), Config::lan(), &[]);
+    let election = member.handle.election(|_| true);
+    member.run(&mut [], Duration::from_secs(3));
+    assert!(election.leadership().is_some());
+    SUSPENDED.set(Duration::from_secs(3_660));
+    assert_eq!(election.leadership(), None);
+    member.run(&mut [], Duration::from_secs(3));
+    assert!(election.leadership().is_some());
 }

@@ -31,13 +31,6 @@ pub(super) fn faulty_member(run: &mut Run<'_>) {
     }
     let datagrams = count_datagrams(run, faulty);
     let seen = format!("{datagrams} datagrams while {faulty} has fault {kind}, {idle} when idle");
-    if std::env::var("COST").is_ok() {
-        eprintln!(
-            "COST {:.1} n={} {seen}",
-            datagrams as f64 / idle as f64,
-            run.cluster.plan.nodes
-        );
-    }
     if datagrams > idle * IDLE_TIMES_MAX {
         run.cluster.violate(Invariant::Cost, seen);
     }

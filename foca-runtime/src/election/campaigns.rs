@@ -1,0 +1,196 @@
+//! The decisions that involve all elections of a node, which share one rank.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use foca_core::Instant;
+
+use crate::Addressable;
+use crate::election::campaign::{Campaign, CampaignId, Turn};
+use crate::election::demotions::Demotions;
+use crate::election::down_peers::DownPeer;
+use crate::election::member_key::MemberKey;
+use crate::election::ranking::{Position, Records};
+use crate::election::reachability::ReachabilityCheck;
+use crate::election::record::DEMOTIONS_MAX;
+
+/// There are as many as the application has had elections at one time.
+pub(crate) struct Campaigns<I>(Vec<Campaign<I>>);
+
+impl<I: Addressable> Campaigns<I> {
+    pub(crate) const fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    pub(crate) fn get(&mut self, id: &CampaignId) -> &mut Campaign<I> {
+        let index = Campaign::find(&mut self.0, id);
+        &mut self.0[index]
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Campaign<I>> {
+        self.0.iter()
+    }
+
+    /// Returns whether an election with a quorum has reached a turn that `accepts` accepts.
+    pub(crate) fn any_with_quorum(&self, accepts: impl Fn(Turn) -> bool) -> bool {
+        self.iter()
+            .any(|campaign| campaign.has_quorum() && accepts(campaign.turn))
+    }
+
+    /// Handles a peer that is new, or was a `down_peer` until now.
+    ///
+    /// A returning peer may never learn that it was down, because refuting an earlier suspicion
+    /// also revives it. The first candidate therefore demotes it explicitly.
+    pub(crate) fn on_up(
+        &mut self,
+        now: Instant,
+        id: &I,
+        down_peer: Option<&DownPeer>,
+        records: &Records<I>,
+        reachability: &ReachabilityCheck<I>,
+    ) {
+        let addr = MemberKey::new(id);
+        let rank = down_peer.and_then(|peer| peer.rank);
+        let applies = |campaign: &&mut Campaign<I>| campaign.accepts(id) != Some(false);
+        for campaign in self.0.iter_mut().filter(applies) {
+            if campaign.has_quorum() {
+                // Only one side of a partition has a quorum, so its leader need not guess who was
+                // cut off. It keeps every such peer behind itself, whatever the peer's clock.
+                if campaign.prospect(records, reachability, Some(addr)) == Some(Turn::Led) {
+                    let rank = rank.unwrap_or_default().max(records.own_position.rank);
+                    campaign.demotions.insert(Position::new(rank, addr));
+                }
+            } else if let Some((peer, rank)) = down_peer.zip(rank) {
+                if peer.was_isolated || peer.was_in_minority() {
+                    // The other side of the partition has had a leader, and is about to demote us.
+                    campaign.paused_at = Some(now);
+                }
+                if peer.was_isolated {
+                    continue;
+                }
+                if peer.was_in_minority() {
+                    campaign.demotions.defer(now, Position::new(rank, addr));
+                } else if campaign.is_first(records, Some(addr)) {
+                    campaign.demotions.insert(Position::new(rank, addr));
+                }
+            }
+        }
+    }
+
+    /// Ends the demotions of a peer once it has a greater rank, or has departed (`None`).
+    pub(crate) fn on_rank(&mut self, addr: MemberKey, rank: Option<u64>) {
+        for campaign in &mut self.0 {
+            campaign.demotions.on_rank(addr, rank);
+        }
+    }
+
+    /// Ends this node's turn wherever the peer that has published a new token may have taken over.
+    pub(crate) fn on_token(&mut self, addr: MemberKey, records: &Records<I>) {
+        for campaign in &mut self.0 {
+            // Up to version 0.1.2, a peer heeds the demotions of other elections too.
+            if campaign.turn != Turn::Waiting
+                && campaign.is_candidate(addr)
+                && !campaign.demotions.contains(addr)
+                && (records.is_demoted(records.own_position) || !campaign.is_first(records, None))
+            {
+                campaign.turn = Turn::Waiting;
+            }
+        }
+    }
+
+    /// Restarts the handover delay of one election, including its other handles.
+    pub(crate) fn pause(&mut self, now: Instant, id: &CampaignId) {
+        let candidacies = self.get(id).candidacies.clone();
+        let is_same = |campaign: &&mut Campaign<I>| campaign.candidacies == candidacies;
+        for campaign in self.0.iter_mut().filter(is_same) {
+            campaign.paused_at = Some(now);
+        }
+    }
+
+    /// Handles this node's move to the back of the line.
+    pub(crate) fn reset(&mut self) {
+        for campaign in &mut self.0 {
+            // Our demotions of peers were decided on the losing side of the partition.
+            campaign.demotions = Demotions::default();
+            campaign.turn = Turn::Waiting;
+        }
+    }
+
+    /// Returns the most advanced turn among the elections that this node leads or is about to.
+    pub(crate) fn prospect(
+        &self,
+        records: &Records<I>,
+        reachability: &ReachabilityCheck<I>,
+    ) -> Option<Turn> {
+        let prospect = |campaign: &Campaign<I>| campaign.prospect(records, reachability, None);
+        self.iter().filter_map(prospect).max()
+    }
+
+    /// Returns whether this node must step down, because it is first in an election whose quorum is
+    /// alive but does not respond. Another candidate may reach it, and they all wait for this node.
+    pub(crate) fn is_blocking(
+        &mut self,
+        now: Instant,
+        records: &Records<I>,
+        reachability: &ReachabilityCheck<I>,
+    ) -> bool {
+        let is_stuck = |campaign: &Campaign<I>| {
+            campaign.has_quorum()
+                && campaign.turn != Turn::Waiting
+                && !campaign.is_quorum(records, |addr| reachability.may_respond(addr))
+                && campaign.is_quorum(records, |_| true)
+                && campaign.is_first(records, None)
+        };
+        if !self.iter().any(is_stuck) {
+            return false;
+        }
+        let leads_another = self.prospect(records, reachability).is_some();
+        let mut is_blocking = false;
+        for campaign in self.0.iter_mut().filter(|campaign| is_stuck(campaign)) {
+            if !leads_another && campaign.is_quorum(records, |addr| !records.peers[addr].is_suspect)
+            {
+                is_blocking = true;
+            } else if campaign.log.admit(now) {
+                tracing::warn!(
+                    quorum = campaign.quorum,
+                    leads_another,
+                    "the election has no leader, because this member is first in line and too few \
+                     candidates respond"
+                );
+            }
+        }
+        is_blocking
+    }
+
+    /// Returns the demotions for this node's election record, lowest rank first, up to a limit.
+    pub(crate) fn demotions(&self, records: &Records<I>) -> Vec<(MemberKey, u64)> {
+        let all = BTreeSet::from_iter(self.iter().flat_map(|campaign| campaign.demotions(records)));
+        all.into_iter()
+            .take(DEMOTIONS_MAX)
+            .map(|(rank, addr)| (addr, rank))
+            .collect()
+    }
+
+    /// Handles the deadlines that are due. Returns whether there were any.
+    pub(crate) fn handle_timeout(
+        &mut self,
+        now: Instant,
+        delay: Duration,
+        records: &Records<I>,
+    ) -> bool {
+        let mut has_changed = false;
+        for campaign in &mut self.0 {
+            let pause = campaign.paused_at.take_if(|at| *at + delay <= now);
+            has_changed |= campaign.demotions.handle_timeout(now, records) || pause.is_some();
+        }
+        has_changed
+    }
+
+    pub(crate) fn poll_timeout(&self, delay: Duration) -> Option<Instant> {
+        let deadlines = self.iter().flat_map(|campaign| {
+            let resumes_at = campaign.paused_at.map(|at| at + delay);
+            [resumes_at, campaign.demotions.poll_timeout()]
+        });
+        deadlines.flatten().min()
+    }
+}

@@ -1,0 +1,182 @@
+//! Members that are in more than one election, or in different ones.
+
+use std::time::Duration;
+
+use foca_runtime::testing::Heard;
+use foca_runtime::{Config, Election, NodeId, PostcardCodec};
+
+use crate::log::Log;
+use crate::sim::{Member, Net};
+
+const SECOND: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_millis(100);
+
+/// The generation of the first member.
+const EPOCH: u64 = 1_800_000_000_000;
+
+/// Each election is named by a letter. Member 0 is the most senior.
+struct Cluster {
+    net: Net,
+    members: Vec<Member>,
+    elections: Vec<(char, usize, Election<NodeId, PostcardCodec, Heard>)>,
+    paused: Vec<usize>,
+}
+
+impl Cluster {
+    /// Starts a member for each string of election names.
+    fn start(members: &[&str], quorums: &[(char, usize)], pause_tolerance: Duration) -> Self {
+        let net = Net::new();
+        let mut elections = Vec::new();
+        let start = |(n, names): (usize, &&str)| {
+            let member = net.start(n as u16, EPOCH + n as u64 * 200, |node| {
+                let node = node.config(Config::lan()).seeds([0, 1].map(Net::addr));
+                node.pause_tolerance(pause_tolerance).tags([("in", *names)])
+            });
+            for &(name, quorum) in quorums.iter().filter(|(name, _)| names.contains(*name)) {
+                let election = member
+                    .handle
+                    .election(move |peer| peer.tag("in").contains(name));
+                elections.push((name, n, election.quorum(quorum)));
+            }
+            member
+        };
+        let members = members.iter().enumerate().map(start).collect();
+        let mut cluster = Self {
+            net,
+            members,
+            elections,
+            paused: Vec::new(),
+        };
+        cluster.run(6 * SECOND);
+        cluster.keep_leading(&[], SECOND);
+        cluster
+    }
+
+    fn run(&mut self, time: Duration) {
+        let members = self.members.iter_mut().enumerate();
+        let running = members.filter(|(n, _)| !self.paused.contains(n));
+        self.net
+            .run(&mut Vec::from_iter(running.map(|(_, member)| member)), time);
+    }
+
+    fn leaders(&self) -> Vec<(char, usize)> {
+        let running = self
+            .elections
+            .iter()
+            .filter(|(_, n, _)| !self.paused.contains(n));
+        let leading = running.filter(|(.., election)| election.leadership().is_some());
+        let mut leaders = Vec::from_iter(leading.map(|(name, n, _)| (*name, *n)));
+        leaders.sort_unstable();
+        leaders
+    }
+
+    #[track_caller]
+    fn keep_leading(&mut self, incumbents: &[(char, usize)], time: Duration) {
+        for tick in 0..time.as_millis() / TICK.as_millis() {
+            self.run(TICK);
+            let leaders = self.leaders();
+            let is_kept = incumbents.iter().all(|leader| leaders.contains(leader));
+            assert!(is_kept, "{leaders:?} lead at tick {tick}");
+        }
+    }
+}
+
+/// Rule: LEAD-7
+#[test]
+fn leader_does_not_step_down_for_another_election() {
+    let members = ["js", "js", "js", "j", "j"];
+    for is_pause in [true, false] {
+        let mut cluster = Cluster::start(&members, &[('j', 3), ('s', 2)], 30 * SECOND);
+        let log = Log::begin();
+        match is_pause {
+            true => cluster.paused = vec![1, 2],
+            false => cluster.net.cut(&[0], &[1, 2]),
+        }
+        cluster.keep_leading(&[('j', 0)], 20 * SECOND);
+        assert_eq!(cluster.leaders(), [('j', 0)]);
+        let text = log.text();
+        assert_eq!(text.matches("leads_another=true").count(), 1, "{text}");
+    }
+}
+
+/// Rule: LEAD-5
+#[test]
+fn leaders_of_two_zones_outlast_a_failure_of_the_link() {
+    for quorum in [1, 2] {
+        let members = ["a", "a", "a", "b", "b", "b", ""];
+        let quorums = [('a', quorum), ('b', quorum)];
+        let mut cluster = Cluster::start(&members, &quorums, Duration::ZERO);
+        let leaders = [('a', 0), ('b', 3)];
+        cluster.net.cut(&[0, 1, 2], &[3, 4, 5, 6]);
+        cluster.keep_leading(&leaders, 30 * SECOND);
+        cluster.net.heal();
+        cluster.keep_leading(&leaders, 25 * SECOND);
+        assert!(
+            cluster
+                .members
+                .iter()
+                .all(|member| member.handle.members_count() == 6)
+        );
+        assert_eq!(cluster.leaders(), leaders);
+    }
+}
+
+/// Rule: LEAD-3, LEAD-7
+#[test]
+fn demotion_applies_only_to_the_elections_of_its_author() {
+    let members = ["js", "js", "j", "j", "j"];
+    let mut cluster = Cluster::start(&members, &[('j', 3), ('s', 2)], Duration::ZERO);
+    cluster.net.cut(&[0, 1], &[2, 3, 4]);
+    cluster.keep_leading(&[('s', 0)], 30 * SECOND);
+    cluster.net.heal();
+    let leaders = [('j', 2), ('s', 0)];
+    cluster.keep_leading(&leaders, 25 * SECOND);
+    assert_eq!(cluster.members[0].handle.members_count(), 4);
+    assert_eq!(cluster.leaders(), leaders);
+}
+
+#[test]
+fn rejected_token_interrupts_only_its_own_election() {
+    let mut cluster = Cluster::start(&["js", "js", "j"], &[('j', 2), ('s', 2)], Duration::ZERO);
+    let (_, _, shard) = &cluster.elections[1];
+    shard.rejected(2 * EPOCH);
+    assert_eq!(cluster.leaders(), [('j', 0)]);
+    cluster.keep_leading(&[('j', 0)], 3 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 0), ('s', 0)]);
+}
+
+/// Rule: LEAD-4
+#[test]
+fn quorum_does_not_wait_for_a_suspect_that_has_never_led() {
+    let mut cluster = Cluster::start(&["j"; 3], &[('j', 2)], 40 * SECOND);
+    cluster.net.cut(&[1], &[0, 2]);
+    cluster.keep_leading(&[('j', 0)], 4 * SECOND);
+    cluster.paused = vec![2];
+    cluster.keep_leading(&[], 6 * SECOND);
+    cluster.paused.clear();
+    cluster.keep_leading(&[], 6 * SECOND);
+    let leaders = cluster.leaders();
+    assert_eq!(leaders.len(), 1);
+
+    // The same holds for a planned handover, and the suspect does not take over when it returns.
+    let (_, _, election) = &cluster.elections[leaders[0].1];
+    election.step_down();
+    cluster.keep_leading(&[], 3 * SECOND);
+    let successor = [('j', 2 - leaders[0].1)];
+    cluster.net.heal();
+    cluster.keep_leading(&successor, 10 * SECOND);
+    assert_eq!(cluster.leaders(), successor);
+}
+
+/// Rule: LEAD-9
+#[test]
+fn pause_of_all_other_candidates_is_no_reason_to_restart() {
+    let members = ["j", "j", "j", "", "", ""];
+    let mut cluster = Cluster::start(&members, &[('j', 2)], 60 * SECOND);
+    cluster.paused = vec![1, 2];
+    cluster.keep_leading(&[], 25 * SECOND);
+    cluster.paused.clear();
+    cluster.keep_leading(&[], 10 * SECOND);
+    assert_eq!(cluster.members[0].handle.identity().generation(), EPOCH);
+    assert_eq!(cluster.leaders().len(), 1);
+}
