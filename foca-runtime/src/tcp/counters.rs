@@ -4,72 +4,122 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::prometheus::{MetricKind, PrometheusWriter};
 
-/// Generates [`Series`] and [`Counters::write`] from one table of metric families.
-macro_rules! families {
-    ($($kind:ident $name:literal by $label:literal $help:literal { $($series:ident $value:literal,)* })*) => {
-        /// One time series.
-        #[derive(Clone, Copy)]
-        pub(super) enum Series { $($($series,)*)* }
-
-        const SERIES: usize = [$($($value,)*)*].len();
-
-        impl Counters {
-            pub(super) fn write(&self, writer: &mut PrometheusWriter) {$(
-                writer.describe($name, MetricKind::$kind, $help);
-                for (series, value) in [$((Series::$series, $value),)*] {
-                    let count = self.0[series as usize].load(Ordering::Relaxed);
-                    writer.sample($name, &[($label, value)], count);
-                }
-            )*}
-        }
-    };
+/// One time series. Each is listed in [`FAMILIES`].
+#[derive(Clone, Copy)]
+pub(super) enum Series {
+    Outbound,
+    Inbound,
+    Unverified,
+    Dialled,
+    Redialled,
+    Accepted,
+    DialRefused,
+    DialFailed,
+    DialTimeout,
+    AcceptFailed,
+    AcceptYielded,
+    OutboundEvicted,
+    InboundEvicted,
+    UnverifiedEvicted,
+    VerifyTimeout,
+    Rejected,
+    SendTimeout,
+    Idle,
+    OutOfFiles,
+    ClosedByPeer,
+    ReconnectsExhausted,
+    Responded,
+    Unresponsive,
+    Unproven,
+    QueueFull,
+    WaitingFull,
+    Unread,
+    Undelivered,
 }
 
-families! {
-    Gauge "foca_transport_tcp_connections" by "kind"
-    "Open TCP connections. Unverified ones have delivered no valid datagram yet." {
-        Outbound "outbound",
-        Inbound "inbound",
-        Unverified "unverified",
-    }
-    Counter "foca_transport_tcp_opened_total" by "kind"
-    "TCP dials started and connections accepted." {
-        Dialled "dial",
-        Redialled "redial",
-        Accepted "accept",
-    }
-    Counter "foca_transport_tcp_errors_total" by "kind"
-    "Failed TCP dials and accepts, and bursts of connections that interrupted accepting." {
-        DialRefused "refused",
-        DialFailed "dial",
-        DialTimeout "dial_timeout",
-        AcceptFailed "accept",
-        AcceptYielded "accept_burst",
-    }
-    Counter "foca_transport_tcp_closed_total" by "reason"
-    "Closed TCP connections." {
-        OutboundEvicted "outbound_max",
-        InboundEvicted "inbound_max",
-        UnverifiedEvicted "unverified_max",
-        VerifyTimeout "verify_timeout",
-        Rejected "rejects_max",
-        SendTimeout "send_timeout",
-        Idle "idle",
-        OutOfFiles "out_of_files",
-        ClosedByPeer "peer",
-        ReconnectsExhausted "reconnects_max",
-        Responded "responded",
-        Unresponsive "unresponsive",
-        Unproven "unproven",
-    }
-    Counter "foca_transport_tcp_dropped_total" by "reason"
-    "Datagrams dropped before they were written, or left unread on an evicted connection." {
-        QueueFull "queue_max",
-        WaitingFull "waiting_max",
-        Unread "evicted",
-        Undelivered "no_connection",
-    }
+/// The number of series, from the last variant.
+const SERIES: usize = Series::Undelivered as usize + 1;
+
+/// A metric with one label.
+struct Family {
+    name: &'static str,
+    kind: MetricKind,
+    help: &'static str,
+    label: &'static str,
+    /// The series, each with its value of the label.
+    series: &'static [(Series, &'static str)],
 }
+
+const FAMILIES: [Family; 5] = [
+    Family {
+        name: "foca_transport_tcp_connections",
+        kind: MetricKind::Gauge,
+        help: "Open TCP connections. Unverified ones have delivered no valid datagram yet.",
+        label: "kind",
+        series: &[
+            (Series::Outbound, "outbound"),
+            (Series::Inbound, "inbound"),
+            (Series::Unverified, "unverified"),
+        ],
+    },
+    Family {
+        name: "foca_transport_tcp_opened_total",
+        kind: MetricKind::Counter,
+        help: "TCP dials started and connections accepted.",
+        label: "kind",
+        series: &[
+            (Series::Dialled, "dial"),
+            (Series::Redialled, "redial"),
+            (Series::Accepted, "accept"),
+        ],
+    },
+    Family {
+        name: "foca_transport_tcp_errors_total",
+        kind: MetricKind::Counter,
+        help: "Failed TCP dials and accepts, and bursts of connections that interrupted accepting.",
+        label: "kind",
+        series: &[
+            (Series::DialRefused, "refused"),
+            (Series::DialFailed, "dial"),
+            (Series::DialTimeout, "dial_timeout"),
+            (Series::AcceptFailed, "accept"),
+            (Series::AcceptYielded, "accept_burst"),
+        ],
+    },
+    Family {
+        name: "foca_transport_tcp_closed_total",
+        kind: MetricKind::Counter,
+        help: "Closed TCP connections.",
+        label: "reason",
+        series: &[
+            (Series::OutboundEvicted, "outbound_max"),
+            (Series::InboundEvicted, "inbound_max"),
+            (Series::UnverifiedEvicted, "unverified_max"),
+            (Series::VerifyTimeout, "verify_timeout"),
+            (Series::Rejected, "rejects_max"),
+            (Series::SendTimeout, "send_timeout"),
+            (Series::Idle, "idle"),
+            (Series::OutOfFiles, "out_of_files"),
+            (Series::ClosedByPeer, "peer"),
+            (Series::ReconnectsExhausted, "reconnects_max"),
+            (Series::Responded, "responded"),
+            (Series::Unresponsive, "unresponsive"),
+            (Series::Unproven, "unproven"),
+        ],
+    },
+    Family {
+        name: "foca_transport_tcp_dropped_total",
+        kind: MetricKind::Counter,
+        help: "Datagrams dropped before they were written, or left unread on an evicted connection.",
+        label: "reason",
+        series: &[
+            (Series::QueueFull, "queue_max"),
+            (Series::WaitingFull, "waiting_max"),
+            (Series::Unread, "evicted"),
+            (Series::Undelivered, "no_connection"),
+        ],
+    },
+];
 
 /// The current values, shared with the threads that export them.
 #[derive(Default)]
@@ -86,5 +136,26 @@ impl Counters {
 
     pub(super) fn set(&self, series: Series, value: usize) {
         self.0[series as usize].store(value, Ordering::Relaxed);
+    }
+
+    pub(super) fn write(&self, writer: &mut PrometheusWriter) {
+        for family in FAMILIES {
+            writer.describe(family.name, family.kind, family.help);
+            for (series, value) in family.series {
+                let count = self.0[*series as usize].load(Ordering::Relaxed);
+                writer.sample(family.name, &[(family.label, value)], count);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_series_is_exported_once() {
+        let series = FAMILIES.iter().flat_map(|family| family.series);
+        assert!(series.map(|(series, _)| *series as usize).eq(0..SERIES));
     }
 }
