@@ -153,6 +153,9 @@ pub(crate) enum Action {
     #[cfg(unix)]
     Event(client::EventOptions),
     /// Remove failed or departed members from the member lists of all agents.
+    ///
+    /// This only edits the lists. Agents still try to reconnect to a failed member's address for a
+    /// day, and it can rejoin.
     #[cfg(unix)]
     Forget(client::ForgetOptions),
     /// Show or change the tags of a running agent.

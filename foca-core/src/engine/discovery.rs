@@ -7,7 +7,7 @@ use crate::config::settings::Periodic;
 use crate::engine::outbox::SizeLimit;
 use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
-use crate::membership::table::DRAWS_EXTRA_MAX;
+use crate::membership::table::{DRAWS_EXTRA_MAX, Slot};
 use crate::{Identity, Instant, Message, State};
 
 impl<T: Types> Machine<T> {
@@ -21,13 +21,9 @@ impl<T: Types> Machine<T> {
     pub(crate) fn rejoin_due(&mut self, now: Instant) {
         self.schedule_rejoin(now);
         let wanted = self.config.indirect_probes;
-        let mut targets = self.draw_inactive(now, State::Down, wanted);
-        if targets.is_empty() {
+        if !self.reconnect(now, State::Down, wanted) {
             // A member that left may have restarted, or its leave may have been forged.
-            targets = self.draw_inactive(now, State::Left, wanted);
-        }
-        for to in targets {
-            self.announce_to(now, to, 0);
+            self.reconnect(now, State::Left, wanted);
         }
     }
 
@@ -40,15 +36,41 @@ impl<T: Types> Machine<T> {
         self.schedule.set(Timer::Lonely, at);
     }
 
-    /// Announces to random down members, in case they have recovered.
+    /// Announces to down members, in case they have recovered.
     pub(crate) fn announce_to_down_due(&mut self, now: Instant) {
         let Some(task) = self.config.periodic_announce_to_down else {
             return self.schedule.stop(Timer::AnnounceToDown);
         };
         self.schedule.set(Timer::AnnounceToDown, now + task.every);
-        for to in self.draw_inactive(now, State::Down, task.members) {
-            self.announce_to(now, to, 0);
+        self.reconnect(now, State::Down, task.members);
+    }
+
+    /// Announces to up to `wanted` departed members in `state`, preferring recent departures and
+    /// skipping those suppressed by flap damping. Returns whether there was any.
+    fn reconnect(&mut self, now: Instant, state: State, wanted: usize) -> bool {
+        let mut chosen = Vec::new();
+        while chosen.len() < wanted {
+            let members = &self.members;
+            let table = members.table();
+            let departed = table.inactive_len() as u32;
+            let discovery = &mut self.gossip.discovery;
+            let sample_len = discovery.next_sample_len(departed, &mut self.random);
+            let is_candidate = |slot: &Slot| {
+                table[*slot].member.state == state
+                    && !members.is_suppressed(now, *slot)
+                    && !chosen.contains(slot)
+            };
+            // The tombstone that expires last is the newest.
+            let latest = table
+                .draw_inactive(&mut self.random)
+                .filter(is_candidate)
+                .take(sample_len as usize)
+                .max_by_key(|slot| members.expires_at(*slot));
+            let Some(slot) = latest else { break };
+            chosen.push(slot);
+            self.announce_to(now, table[slot].member.id.clone(), 0);
         }
+        !chosen.is_empty()
     }
 
     /// Returns the settings for periodically asking peers for more members, or `None` if that is

@@ -2,6 +2,8 @@
 
 use core::time::Duration;
 
+use foca_base::random::Random;
+
 use crate::Config;
 use crate::config::settings::Periodic;
 
@@ -14,6 +16,8 @@ pub(crate) struct Discovery {
     is_new: bool,
     /// Delay before the next rejoin attempt while no peer is active.
     rejoin_backoff: Duration,
+    /// Position in the cycle of [`next_sample_len`](Self::next_sample_len).
+    reconnect_turn: u8,
 }
 
 impl Discovery {
@@ -22,6 +26,7 @@ impl Discovery {
             pause: None,
             is_new: true,
             rejoin_backoff: config.lonely_retry_min,
+            reconnect_turn: 0,
         }
     }
 
@@ -41,6 +46,20 @@ impl Discovery {
         let pause = self.rejoin_backoff;
         self.rejoin_backoff = pause.saturating_mul(2).min(config.lonely_retry_max);
         pause
+    }
+
+    /// Returns how many of the `departed` members to sample for the next reconnect attempt, which
+    /// goes to the one among them that departed last.
+    ///
+    /// After a partition the latest failures are usually the ones that can return. But members may
+    /// have crashed since, so the attempts rotate between the latest, a recent one and any.
+    pub(crate) fn next_sample_len(&mut self, departed: u32, random: &mut Random) -> u32 {
+        self.reconnect_turn = (self.reconnect_turn + 1) % 3;
+        match self.reconnect_turn {
+            1 => departed,
+            2 if departed > 1 => departed >> (1 + random.below(departed.ilog2())),
+            _ => 1,
+        }
     }
 
     /// Returns how long to wait for a member list (`Feed`) before asking another member for one.

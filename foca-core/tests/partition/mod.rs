@@ -1,5 +1,6 @@
 //! Recovery from network partitions.
 
+mod after_churn;
 mod single_node;
 mod total;
 mod two_way;
