@@ -34,3 +34,9 @@ groups:
       )) > 900
     annotations:
       summary: '{{ $labels.name }}, {{ $labels.addr }} left and did not return'
+  # A fault that needs an operator, such as a file that cannot be written. `foca-agent info` has the details.
+  - alert: LastingFault
+    expr: foca_fault == 1 or foca_agent_fault == 1
+    for: 5m
+    annotations:
+      summary: '{{ $labels.instance }} has the fault {{ $labels.kind }}'

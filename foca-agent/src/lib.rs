@@ -9,6 +9,7 @@ mod commands;
 mod control;
 mod daemon;
 mod error;
+mod faults;
 #[cfg(unix)]
 mod handlers;
 mod keyring;

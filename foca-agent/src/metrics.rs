@@ -3,16 +3,19 @@
 //! Counters with a label per handler are in `handlers::metrics`. The metrics of the HTTP server
 //! come from `foca-http`, and those of the node from `foca-runtime`.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
+
+use crate::faults;
 
 pub(crate) static FILE_WRITES_DELAYED: Counter = Counter::new();
 pub(crate) static JOINS_REFUSED: Counter = Counter::new();
 pub(crate) static LOG_LINES_DROPPED: Counter = Counter::new();
 pub(crate) static SRV_TARGETS_SKIPPED: Counter = Counter::new();
 
-/// Renders the counters in the Prometheus text format.
+/// Renders the counters and faults in the Prometheus text format.
 pub(crate) fn render() -> String {
     let mut writer = PrometheusWriter::new();
     for (counter, name, help) in [
@@ -39,6 +42,16 @@ pub(crate) fn render() -> String {
     ] {
         writer.describe(name, MetricKind::Counter, help);
         writer.sample(name, &[], counter.get());
+    }
+    let name = "foca_agent_fault";
+    writer.describe(
+        name,
+        MetricKind::Gauge,
+        "Lasting faults of the agent, by kind.",
+    );
+    let kinds = faults::current().into_iter().map(|fault| fault.kind);
+    for kind in BTreeSet::from_iter(kinds) {
+        writer.sample(name, &[("kind", &kind)], 1);
     }
     writer.finish()
 }

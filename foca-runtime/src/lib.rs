@@ -55,6 +55,7 @@ pub use join::readiness::Readiness;
 pub use join::seed::{Seed, SeedStatus};
 #[doc(hidden)]
 pub use log_throttle::LogThrottle;
+pub use node::faults::Fault;
 pub use node::probe_failures::ProbeFailures;
 pub use node_id::NodeId;
 pub use start::start;

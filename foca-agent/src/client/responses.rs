@@ -28,6 +28,8 @@ pub(crate) struct Query<'a> {
 pub(crate) struct QueryOutcome {
     total: usize,
     unresponsive: Vec<String>,
+    /// Members that have no handler for the query, or do not support queries.
+    declined: Vec<String>,
     failed: Vec<String>,
 }
 
@@ -87,6 +89,9 @@ impl Query<'_> {
             outcome.total = response.total;
             let label = || sanitize(response.member.label());
             match response.code {
+                None if response.is_declined() || response.is_unsupported() => {
+                    outcome.declined.push(label());
+                }
                 None => outcome.unresponsive.push(label()),
                 Some(0) => {}
                 Some(_) => outcome.failed.push(label()),
@@ -112,13 +117,19 @@ fn shared_names(members: &[Member]) -> BTreeSet<&str> {
 impl QueryOutcome {
     /// Returns an error unless every target responded successfully.
     pub(crate) fn check(&self) -> Result<(), Failure> {
-        let groups = [
-            (&self.unresponsive, "did not respond"),
-            (&self.failed, "failed"),
-        ];
-        let groups = groups.into_iter().filter(|(names, _)| !names.is_empty());
+        let unanswered = [&self.unresponsive[..], &self.declined].concat();
+        self.report(&[(&unanswered, "did not respond"), (&self.failed, "failed")])
+    }
+
+    /// Returns an error unless every target responded, even if it declined or failed.
+    pub(crate) fn check_responded(&self) -> Result<(), Failure> {
+        self.report(&[(&self.unresponsive, "did not respond")])
+    }
+
+    fn report(&self, groups: &[(&[String], &str)]) -> Result<(), Failure> {
+        let groups = groups.iter().filter(|(names, _)| !names.is_empty());
         let problems: Vec<String> = groups
-            .map(|(names, what)| {
+            .map(|&(names, what)| {
                 let count = names.len();
                 let total = self.total;
                 let names = few(names, ", ");

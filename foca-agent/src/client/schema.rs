@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use crate::control::member_ref::MemberRef;
 use crate::daemon::status::ActiveTuning;
+use crate::faults::Fault;
 
 /// The response of `GET /v1/info`.
 #[derive(Deserialize)]
@@ -25,6 +26,10 @@ pub(crate) struct Info {
     pub(crate) stalled: u64,
     #[serde(default)]
     pub(crate) handlers: Vec<HandlerStatus>,
+    #[serde(default)]
+    pub(crate) faults: Vec<Fault>,
+    #[serde(default)]
+    pub(crate) agent_faults: Vec<Fault>,
     /// The agent's transport and protocol settings. Absent in responses from 0.1.0 agents.
     pub(crate) tuning: Option<ActiveTuning>,
 }
@@ -110,6 +115,16 @@ pub(crate) struct Response {
 impl Response {
     pub(crate) fn is_down(&self) -> bool {
         self.error.as_deref() == Some("down")
+    }
+
+    /// Returns whether the member has no handler for the query.
+    pub(crate) fn is_declined(&self) -> bool {
+        self.error.as_deref() == Some("unanswered")
+    }
+
+    /// Returns whether the member is active, but does not support queries.
+    pub(crate) fn is_unsupported(&self) -> bool {
+        self.error.as_deref() == Some("takes_no_part")
     }
 }
 

@@ -1,5 +1,7 @@
 //! `foca-agent info`: the status of the local agent.
 
+use foca_runtime_tokio::text::replace_controls;
+
 use crate::Failure;
 use crate::cli::client_args::InfoOptions;
 use crate::client::connection::{Agent, parse};
@@ -66,12 +68,16 @@ fn describe(info: &Info, now: f64) -> String {
         count => format!("this process stalled {}\n", times(count)),
     };
     let handlers: String = info.handlers.iter().filter_map(describe_handler).collect();
+    let faults = info.faults.iter().chain(&info.agent_faults);
+    let faults: String = faults
+        .map(|fault| format!("fault: {}\n", replace_controls(&fault.message, &[])))
+        .collect();
     let tuning = info.tuning.as_ref();
     let tuning = tuning.map_or_else(String::new, |tuning| tuning.describe().join(", ") + "\n");
     format!(
         "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
          members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n\
-         {tuning}{stalled}{handlers}",
+         {tuning}{stalled}{handlers}{faults}",
         info.addr,
         info.version,
         age(now - info.started)

@@ -30,14 +30,21 @@ pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
             print_text(&format!("{}: {summary}\n", response.member.label()))
         }
     };
-    query.send(&agent, print)?.check()
+    query.send(&agent, print)?.check_responded()
 }
 
 fn describe(response: &Response, own: &Info) -> String {
+    let time = response.seconds * 1_000.0;
+    if response.is_unsupported() {
+        return "active, not an agent, and does not support queries".to_owned();
+    }
+    // An agent never declines or fails a status query.
+    if response.is_declined() || response.code.is_some_and(|code| code != 0) {
+        return format!("{time:.1} ms, not an agent");
+    }
     let Some(text) = &response.output else {
         return response.message.clone().unwrap_or_default();
     };
-    let time = response.seconds * 1_000.0;
     let Ok(status) = serde_json::from_str::<Status>(text) else {
         return format!("{time:.1} ms, invalid response");
     };

@@ -14,6 +14,7 @@ use tracing::{info, warn};
 
 use crate::control::directory::Directory;
 use crate::control::socket::Socket;
+use crate::faults::{RaisedFault, raise};
 
 /// Time without a new connection after which the listener checks that its socket file still exists.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -27,9 +28,9 @@ struct State {
     /// The directory to recreate, if the socket is in a default one.
     directory: Option<Directory>,
     listener: UnixListener,
-    /// Whether the most recent attempt to recreate the socket file failed. Only the first of
+    /// Set while the most recent attempt to recreate the socket file has failed. Only the first of
     /// consecutive failures is logged.
-    is_failing: bool,
+    fault: Option<RaisedFault>,
 }
 
 impl Listener {
@@ -38,7 +39,7 @@ impl Listener {
             listener: socket.listener()?,
             socket,
             directory,
-            is_failing: false,
+            fault: None,
         })))
     }
 }
@@ -52,8 +53,9 @@ impl foca_http::Listener for Listener {
             if let Ok(accepted) = timeout(CHECK_INTERVAL, state.listener.accept()).await {
                 return accepted.map(|(stream, _)| stream);
             }
-            if !state.socket.is_linked() {
-                state.restore().await;
+            match state.socket.is_linked() {
+                true => state.fault = None,
+                false => state.restore().await,
             }
         }
     }
@@ -65,13 +67,15 @@ impl State {
         let path = self.socket.path().display();
         match &outcome {
             Ok(()) => info!("restored the control socket {path}, which had been removed"),
-            Err(_) if self.is_failing => {}
+            Err(_) if self.fault.is_some() => {}
             Err(error) => warn!(
                 "the control socket {path} was removed, and commands cannot reach this agent \
                  until it can be restored: {error}"
             ),
         }
-        self.is_failing = outcome.is_err();
+        self.fault = outcome
+            .err()
+            .map(|error| raise("control_socket", error.to_string()));
     }
 
     async fn rebind(&mut self) -> io::Result<()> {

@@ -103,7 +103,9 @@ impl Control {
         let path = self.path().to_owned();
         let listener = match Listener::new(self.socket, self.default_directory) {
             Ok(listener) => listener,
-            Err(error) => return warn!("cannot serve the control socket: {error}"),
+            Err(error) => {
+                return report_missing(format!("cannot serve the control socket: {error}"));
+            }
         };
         let _link = PidLink::create(&path);
         info!("control socket at {}", path.display());
@@ -133,9 +135,15 @@ fn in_default_directory<T>(attempt: impl Fn(&Directory) -> io::Result<T>) -> Opt
             Err(error) => problems += &format!("{}: {error}; ", directory.path().display()),
         }
     }
-    warn!(
+    report_missing(format!(
         "no control socket, so `foca-agent members` and similar will fail: {problems}set a socket \
          path with --control PATH"
-    );
+    ));
     None
+}
+
+/// Warns that the agent runs without a control socket. That fault lasts until it restarts.
+fn report_missing(message: String) {
+    warn!("{message}");
+    std::mem::forget(crate::faults::raise("control_socket", message));
 }

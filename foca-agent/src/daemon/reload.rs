@@ -16,6 +16,7 @@ use crate::daemon::http;
 use crate::daemon::lifecycle_requests::ReloadReport;
 use crate::daemon::signals::Hangups;
 use crate::daemon::systemd::Notifier;
+use crate::faults::{RaisedFault, raise};
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
@@ -36,6 +37,8 @@ pub(crate) struct Reloader {
     notifier: Notifier,
     /// The key rotation state, or `None` if the agent has no secret.
     rotation: Option<Rotation>,
+    /// Set while the most recent reload has failed.
+    fault: Option<RaisedFault>,
 }
 
 impl Reloader {
@@ -51,6 +54,7 @@ impl Reloader {
             hangups,
             notifier,
             rotation,
+            fault: None,
         }
     }
 
@@ -71,6 +75,9 @@ impl Reloader {
                 true => self.reload_valid_files(&log).await,
                 false => self.reload_all_or_nothing(&log).await,
             }
+            let errors = lock(&log.report).errors.join("; ");
+            let fault = || raise("reload", format!("the last reload failed, {errors}"));
+            self.fault = log.has_failed().then(fault);
             self.notifier.reloaded(&self.context.handle);
             for client in clients {
                 // The client may have timed out.

@@ -22,6 +22,7 @@ use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::status::ActiveTuning;
 use crate::daemon::tasks::Tasks;
+use crate::faults::{self, Fault};
 use metrics::{HandlerInfo, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
@@ -38,6 +39,9 @@ pub(crate) struct Handlers(Arc<[RunningHandler]>);
 struct Info {
     handlers: Vec<HandlerInfo>,
     tuning: ActiveTuning,
+    /// Only the control socket exposes these, because they contain paths and may quote files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    agent_faults: Option<Vec<Fault>>,
 }
 
 impl Handlers {
@@ -103,6 +107,7 @@ impl Handlers {
                 })
                 .collect(),
             tuning: tuning.clone(),
+            agent_faults: shows_commands.then(faults::current),
         };
         let handlers = self.clone();
         let metrics = move || {

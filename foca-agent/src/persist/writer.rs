@@ -1,5 +1,6 @@
 //! Background file writers, which keep a slow disk from delaying the node.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
@@ -11,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info};
 
 use crate::daemon::tasks::spawn;
+use crate::faults::{RaisedFault, raise};
 use crate::metrics::{Counter, FILE_WRITES_DELAYED};
 use crate::persist::atomic_file::AtomicFile;
 
@@ -21,6 +23,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long shutdown waits for the final write of each file.
 const FINISH_TIME_MAX: Duration = Duration::from_secs(3);
 
+/// How long a write or check of a file may take before that is reported as a fault.
+const STALL_TIME_MAX: Duration = Duration::from_secs(10);
+
 /// Rate limit on rewriting one file. A file is replaced whole, so without it a large cluster would
 /// write megabytes per second during a rolling restart.
 const BYTES_PER_SECOND_MAX: u32 = 128 * 1_024;
@@ -30,6 +35,27 @@ const BYTES_PER_SECOND_MAX: u32 = 128 * 1_024;
 pub(crate) enum Kind {
     Members,
     State,
+}
+
+impl Kind {
+    fn raise(self, message: String) -> RaisedFault {
+        match self {
+            Self::Members => raise("member_file", message),
+            Self::State => raise("state_file", message),
+        }
+    }
+
+    /// Waits for an operation on the file, and reports a fault while it is overdue.
+    async fn watch<T>(self, operation: impl Future<Output = T>) -> T {
+        let mut operation = pin!(operation);
+        if let Ok(output) = timeout(STALL_TIME_MAX, &mut operation).await {
+            return output;
+        }
+        let message = format!("the {self} may be out of date: its disk does not respond");
+        error!("{message}");
+        let _fault = self.raise(message);
+        operation.await
+    }
 }
 
 impl fmt::Display for Kind {
@@ -134,7 +160,8 @@ struct Inner {
     written: Option<String>,
     /// Number of bytes in the most recent write, or zero if it was skipped or failed.
     last_write_bytes: usize,
-    has_failed: bool,
+    /// Set while the most recent write has failed.
+    fault: Option<RaisedFault>,
 }
 
 impl Writer {
@@ -149,7 +176,7 @@ impl Writer {
             contents: Box::new(contents),
             written: None,
             last_write_bytes: 0,
-            has_failed: false,
+            fault: None,
         };
         Self {
             kind,
@@ -172,15 +199,16 @@ impl Writer {
 impl Target for Writer {
     async fn write(&mut self) -> usize {
         // The error is logged, and the next check of the file retries.
-        let _ = self.flush().await;
+        let _ = self.kind.watch(self.flush()).await;
         self.inner.lock().await.last_write_bytes
     }
 
     async fn is_intact(&self) -> bool {
-        let inner = Arc::clone(&self.inner).lock_owned().await;
-        spawn_blocking(move || inner.is_intact())
-            .await
-            .unwrap_or(false)
+        let check = async {
+            let inner = Arc::clone(&self.inner).lock_owned().await;
+            spawn_blocking(move || inner.is_intact()).await
+        };
+        self.kind.watch(check).await.unwrap_or(false)
     }
 
     fn interval(&self) -> Duration {
@@ -202,15 +230,15 @@ impl Inner {
             return Ok(());
         }
         let outcome = self.file.replace(&contents);
-        match &outcome {
-            Ok(()) if self.has_failed => info!("the {kind} is up to date again"),
-            Err(error) if !self.has_failed => {
-                let path = self.file.path();
-                error!("the {kind} {path:?} is out of date: {error}");
-            }
-            Ok(()) | Err(_) => {}
+        let path = self.file.path();
+        let problem = outcome.as_ref().err();
+        let problem = problem.map(|error| format!("the {kind} {path:?} is out of date: {error}"));
+        match (&problem, &self.fault) {
+            (None, Some(_)) => info!("the {kind} is up to date again"),
+            (Some(problem), None) => error!("{problem}"),
+            (None, None) | (Some(_), Some(_)) => {}
         }
-        self.has_failed = outcome.is_err();
+        self.fault = problem.map(|problem| kind.raise(problem));
         self.written = outcome.is_ok().then_some(contents);
         self.last_write_bytes = self.written.as_ref().map_or(0, String::len);
         outcome
@@ -350,6 +378,24 @@ mod tests {
     #[test]
     fn last_version_is_always_written() {
         assert_eq!(written(Duration::ZERO, true, async |_| {}), [0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn stalled_disk_is_a_fault_until_it_responds() {
+        let has_fault = || {
+            let faults = crate::faults::current();
+            faults
+                .iter()
+                .any(|fault| fault.message.ends_with("does not respond"))
+        };
+        let stalled = async {
+            sleep(STALL_TIME_MAX / 2).await;
+            assert!(!has_fault());
+            sleep(STALL_TIME_MAX).await;
+            assert!(has_fault());
+        };
+        Kind::Members.watch(stalled).await;
+        assert!(!has_fault());
     }
 
     #[tokio::test]

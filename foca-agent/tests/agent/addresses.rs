@@ -370,7 +370,7 @@ fn detected_address_follows_the_routes_until_a_peer_responds() {
         let line = format!("{line} --probe-interval 250ms --pause-tolerance 1h");
         Agent::spawn(agent(&line), directory.join(file))
     };
-    let line = "0.0.0.0 -a seed.test --name late --handler member-leave=>left";
+    let line = "0.0.0.0 -a seed.test --name late --handler member-leave=>left --http 127.0.0.1:0";
     std::env::set_current_dir(&directory).expect("this process runs only this test");
     let late = start(line, "late");
     let given = start("-i 192.168.1.50:8000 -a 10.1.0.1", "given");
@@ -398,8 +398,11 @@ fn detected_address_follows_the_routes_until_a_peer_responds() {
     run("ip addr flush dev lan && ip addr add 10.1.0.3/24 dev lan");
     wait_for_text(|| late.log(), &format!("{lost} 10.1.0.2:7946"));
     assert!(!late.file().contains("10.1.0.3"));
+    let has_fault = || crate::http::get(&late, "/metrics").contains("{kind=\"address_lost\"} 1");
+    assert!(has_fault());
     run("ip addr add 10.1.0.2/24 dev lan");
     late.wait_for_line("has the advertised address 10.1.0.2:7946 again");
+    assert!(!has_fault());
 }
 
 #[test]

@@ -5,6 +5,8 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
+
 use crate::control::{TestCluster, cli, cli_output};
 use crate::harness::{Agent, TIMEOUT, directory, wait_until};
 
@@ -229,4 +231,52 @@ fn mistyped_filters_reach_no_member() {
     let (code, _, warning) = cli_output(&db_socket, "query reboot role\t!=\tdb drain!=kernel");
     assert!(code == 0 && warning.starts_with("warning: "), "{warning}");
     assert_eq!(std::fs::read_to_string(runs).expect("the file"), "web\n");
+}
+
+#[test]
+fn ping_accepts_library_members_and_query_does_not() {
+    let cluster = TestCluster::new("ping-library");
+    let (agent, socket) = cluster.start("a", &[]);
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .expect("a runtime");
+    runtime.block_on(async {
+        let start = |name: Option<&str>| {
+            let io = bind(([127, 0, 0, 1], 0).into()).expect("a free port");
+            let id = NodeId::starting_now(io.local_addr().expect("an address"));
+            let config = NodeConfig::new(id, PostcardCodec)
+                .cluster("ping-library")
+                .seeds([agent.addr]);
+            let config = name.into_iter().fold(config, NodeConfig::name);
+            spawn(io, config).expect("a valid configuration")
+        };
+        // One member declines, one fails every query, and one does not support queries.
+        let members = [Some("declines"), Some("fails"), None].map(start);
+        let mut queries = members[1].0.queries();
+        tokio::spawn(async move {
+            while let Some(query) = queries.next().await {
+                query.fail(2, "unknown query");
+            }
+        });
+        let client = tokio::task::spawn_blocking(move || {
+            assert_eq!(cli(&socket, "wait 4 --timeout 20s").0, 0);
+            for name in ["declines", "fails"] {
+                assert_eq!(
+                    cli(&socket, &format!("wait name={name} --timeout 20s")).0,
+                    0
+                );
+            }
+            let (code, text) = cli(&socket, "ping");
+            assert_eq!(code, 0, "{text}");
+            assert_eq!(text.matches("not an agent").count(), 3, "{text}");
+            let (code, json) = cli(&socket, "ping declines --json");
+            assert!(
+                code == 0 && json.contains(r#""error":"unanswered""#),
+                "{json}"
+            );
+            assert_eq!(cli_output(&socket, "query load declines").0, 1);
+        });
+        client.await.expect("the checks pass");
+    });
 }

@@ -137,6 +137,8 @@ pub(crate) struct Probe<I> {
     /// Whether the probe depends on relays to reach its target. Such a probe is inconclusive if it
     /// times out before any `PingReq` to a relay was sent.
     pub(crate) needs_relay: bool,
+    /// Whether the target's own `Ack` has arrived, as opposed to one through a relay.
+    pub(crate) has_direct_ack: bool,
     pub(crate) ping: Outstanding<I>,
     pub(crate) times: Times,
 }

@@ -22,7 +22,11 @@ impl<T: Types> Machine<T> {
             Some(Stage::Direct(_)) => return self.start_indirect_probe(now),
             Some(Stage::Indirect { .. }) => self.fail_probe(now),
             Some(Stage::Acked(_)) => {
-                self.detector.end_probe();
+                let probe = self.detector.end_probe();
+                if cfg!(feature = "extensions") {
+                    let relayed = probe.filter(|probe| !probe.has_direct_ack);
+                    self.last_relayed_probe = relayed.map(|probe| probe.ping.target);
+                }
                 self.detector.on_probe_succeeded();
             }
             None => {}
@@ -47,6 +51,7 @@ impl<T: Types> Machine<T> {
             },
             scheduled: Stage::Unsent,
             needs_relay: false,
+            has_direct_ack: false,
             ping: Outstanding::new(to.clone(), incarnation, number),
             times: self.detector.probe_times(now, &self.config, &self.members),
         });

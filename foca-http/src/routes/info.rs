@@ -30,6 +30,14 @@ pub(crate) struct Info {
     health: u8,
     rtt: f64,
     stalled: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<Fault>,
+}
+
+#[derive(Serialize)]
+struct Fault {
+    kind: &'static str,
+    message: String,
 }
 
 #[derive(Default, Serialize)]
@@ -59,6 +67,10 @@ impl Info {
                 State::Left => &mut members.left,
             } += 1;
         }
+        let faults = node.faults().into_iter().map(|fault| Fault {
+            kind: fault.kind,
+            message: fault.message,
+        });
         Self {
             addr: node.identity().endpoint().to_string(),
             name: view.me().map_or("", |me| me.name()).to_owned(),
@@ -80,6 +92,7 @@ impl Info {
             health: stats.local_health,
             rtt: stats.smoothed_rtt.as_secs_f64(),
             stalled: node.driver_stats().stalls,
+            faults: faults.collect(),
         }
     }
 }

@@ -5,7 +5,8 @@ use std::time::SystemTime;
 use foca_core::{Broadcasts, Codec, Status};
 
 use crate::engine::Phase;
-use crate::{Addressable, Handle, Liveness, ProbeFailures, Readiness};
+use crate::node::faults::faults;
+use crate::{Addressable, Fault, Handle, Liveness, ProbeFailures, Readiness};
 
 /// # Health and diagnostics
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
@@ -129,7 +130,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.shared().is_locked()
     }
 
+    /// Returns the faults that last until an operator resolves them. They do not affect readiness.
+    #[must_use]
+    pub fn faults(&self) -> Vec<Fault> {
+        faults(&self.shared().lock().engine.node)
+    }
+
     /// Returns the peers that did not acknowledge probes from this node, most recent failure first.
+    /// A probe that succeeded only through a relay counts too.
     ///
     /// A listed peer is not necessarily down, because others may reach it. Compare the lists of
     /// several nodes to locate broken network paths.

@@ -56,6 +56,11 @@ where
             writer.describe(name, MetricKind::Gauge, help);
             writer.sample(name, &[], unix_seconds(agreed));
         }
+        let help = "Lasting faults of this node, by kind.";
+        writer.describe("foca_fault", MetricKind::Gauge, help);
+        for fault in self.faults() {
+            writer.sample("foca_fault", &[("kind", fault.kind)], 1);
+        }
         write_counters(&mut writer, "foca", self.stats().iter());
         write_counters(&mut writer, "foca_driver", self.driver_stats().iter());
         write_counters(&mut writer, "foca_meta", self.meta_stats().iter());

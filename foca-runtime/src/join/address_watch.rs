@@ -45,6 +45,11 @@ impl AddressWatch {
         }
     }
 
+    /// Returns whether this host had the advertised address and no longer has it.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.is_assigned == Some(false)
+    }
+
     /// Returns whether a check is due, once.
     pub(crate) fn poll_check(&mut self) -> bool {
         std::mem::take(&mut self.is_due)

@@ -254,6 +254,11 @@ impl<A: Clone + Ord> SeedSchedule<A> {
         new
     }
 
+    /// Iterates over the names whose most recent lookup failed.
+    pub(crate) fn failing_names(&self) -> impl Iterator<Item = &str> {
+        self.missing.iter().map(String::as_str)
+    }
+
     /// Records a failed lookup, keeping the name's previous addresses. Returns `true` for the first
     /// failure in a row, which should be logged.
     pub(crate) fn lookup_failed(&mut self, name: &str) -> bool {

@@ -14,7 +14,7 @@ pub(crate) struct Diagnostics<I: Addressable> {
     pub(crate) isolation: IsolationDetector,
     pub(crate) probe_failures: ProbeFailureLog<I>,
     pub(super) rejects: RejectLog<Endpoint<I>>,
-    name_conflict: NameConflict<I>,
+    pub(super) name_conflict: NameConflict<I>,
     /// Throttles the warning that peers suspected this node.
     suspicion_log: LogThrottle,
 }

@@ -2,6 +2,7 @@
 
 mod diagnostics;
 mod extension;
+pub(crate) mod faults;
 mod isolation;
 pub(crate) mod leave;
 mod metadata;
@@ -219,8 +220,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     fn record_probe_failure(&mut self) {
+        let log = &mut self.diagnostics.probe_failures;
+        if let Some(id) = self.foca.take_relayed_probe() {
+            log.record(id);
+        }
         if let Some(id) = self.foca.take_probe_failure() {
-            self.diagnostics.probe_failures.record(id);
+            log.record(id);
+            log.has_new = true;
         }
     }
 

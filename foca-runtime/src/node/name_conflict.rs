@@ -24,6 +24,8 @@ const CHECK_PERIOD: Duration = Duration::from_secs(10);
 pub(crate) struct NameConflict<I> {
     /// The peer with our name, and when it was first seen, postponed by the time it was suspect.
     found: Option<(I, Instant)>,
+    /// Whether the most recent check has warned about that peer.
+    is_reported: bool,
     check_at: Instant,
 }
 
@@ -31,6 +33,7 @@ impl<I: Addressable> NameConflict<I> {
     pub(crate) fn new(now: Instant) -> Self {
         Self {
             found: None,
+            is_reported: false,
             check_at: now + CHECK_PERIOD,
         }
     }
@@ -38,6 +41,12 @@ impl<I: Addressable> NameConflict<I> {
     /// Returns the time of the next check.
     pub(crate) const fn next_check(&self) -> Instant {
         self.check_at
+    }
+
+    /// Returns the peer that the most recent check has warned about.
+    pub(crate) fn peer(&self) -> Option<&I> {
+        let (id, _) = self.found.as_ref().filter(|_| self.is_reported)?;
+        Some(id)
     }
 
     /// Warns if a check is due and a peer has had `name` for longer than [`name_overlap_max`].
@@ -70,6 +79,7 @@ impl<I: Addressable> NameConflict<I> {
             let peer = foca.members().find(has_our_name)?;
             Some((peer.id.clone(), now))
         });
+        self.is_reported = false;
         self.check_at = now + CHECK_PERIOD;
         let Some((id, since)) = &mut self.found else {
             return;
@@ -84,6 +94,7 @@ impl<I: Addressable> NameConflict<I> {
                 id.endpoint(),
                 sanitize(name)
             );
+            self.is_reported = true;
             self.check_at = now + LOG_INTERVAL;
         }
     }

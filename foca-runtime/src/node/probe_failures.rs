@@ -6,7 +6,7 @@ use std::time::SystemTime;
 /// oldest is evicted first.
 pub const PROBE_FAILURES_MAX: usize = 256;
 
-/// The probes from this node that one peer did not acknowledge.
+/// The probes from this node that one peer did not acknowledge directly.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct ProbeFailures<I> {
@@ -22,7 +22,8 @@ pub struct ProbeFailures<I> {
 pub(crate) struct ProbeFailureLog<I> {
     members: Vec<ProbeFailures<I>>,
     pub(crate) forgotten: u64,
-    /// Whether a probe has failed since the election last asked.
+    /// Whether a probe has failed since the election last asked. One that succeeded through a relay
+    /// does not count.
     pub(super) has_new: bool,
 }
 
@@ -41,7 +42,6 @@ impl<I: PartialEq> ProbeFailureLog<I> {
     }
 
     pub(crate) fn record(&mut self, id: I) {
-        self.has_new = true;
         let known = self.members.iter().position(|member| member.id == id);
         let times = known.map_or(0, |known| self.members.remove(known).times);
         if self.members.len() == PROBE_FAILURES_MAX {

@@ -1,0 +1,89 @@
+//! Lasting faults in `info` and `/metrics`.
+
+use std::fs;
+use std::path::Path;
+
+use crate::control::{TestCluster, cli};
+use crate::harness::{Agent, TIMEOUT, directory, wait_until};
+use crate::http::get;
+
+/// Waits until the agent's metrics list exactly these faults.
+fn wait_for_faults(agent: &Agent, kinds: &[&str]) {
+    wait_until(TIMEOUT, &format!("the faults are {kinds:?}"), || {
+        let metrics = get(agent, "/metrics");
+        let found = metrics.lines().filter_map(|line| {
+            let (_, kind) = line.split_once("_fault{kind=\"")?;
+            kind.strip_suffix("\"} 1")
+        });
+        found.eq(kinds.iter().copied()).then_some(())
+    });
+}
+
+fn fault_lines(socket: &Path) -> Vec<String> {
+    let (_, info) = cli(socket, "info");
+    assert!(info.contains("\nready"), "{info}");
+    let faults = info.lines().filter_map(|line| line.strip_prefix("fault: "));
+    faults.map(str::to_owned).collect()
+}
+
+#[test]
+fn unwritable_files_are_faults_until_they_are_written() {
+    let cluster = TestCluster::new("file-faults");
+    let inner = directory("file-faults-files").join("inner");
+    fs::create_dir(&inner).expect("a directory");
+    let paths = ["json", "state"].map(|name| inner.join(name));
+    let [json, state] = paths.each_ref().map(|path| path.to_str().expect("UTF-8"));
+    let files = ["--members-json", json, "--state", state];
+    let (agent, socket) = cluster.start("a", &[&files[..], &["--http", "127.0.0.1:0"]].concat());
+    assert_eq!(fault_lines(&socket), [""; 0]);
+    // Retry, because the agent may be creating a file in the directory.
+    wait_until(TIMEOUT, "the directory is removed", || {
+        fs::remove_dir_all(&inner).ok()
+    });
+    wait_for_faults(&agent, &["member_file", "state_file"]);
+    for path in [json, state] {
+        wait_until(TIMEOUT, "info names the file", || {
+            let mut lines = fault_lines(&socket).into_iter();
+            lines.find(|line| line.contains(path) && line.contains("is out of date: "))
+        });
+    }
+    assert!(
+        !get(&agent, "/v1/info").contains(state),
+        "paths are private"
+    );
+    fs::create_dir(&inner).expect("it was removed");
+    wait_for_faults(&agent, &[]);
+    assert_eq!(fault_lines(&socket), [""; 0]);
+}
+
+#[test]
+fn failed_reload_is_a_fault_until_one_succeeds() {
+    let cluster = TestCluster::new("reload-fault");
+    let tags = directory("reload-fault-files").join("tags");
+    fs::write(&tags, "zone=a").expect("a file");
+    let path = tags.to_str().expect("UTF-8");
+    let (agent, socket) = cluster.start("a", &["--tags", path, "--http", "127.0.0.1:0"]);
+    assert_eq!(fault_lines(&socket), [""; 0]);
+    fs::write(&tags, "zone").expect("a file");
+    agent.signal("HUP");
+    wait_for_faults(&agent, &["reload"]);
+    let lines = fault_lines(&socket);
+    assert!(lines[0].contains("keeping the current tags"), "{lines:?}");
+    fs::write(&tags, "zone=b").expect("a file");
+    assert_eq!(cli(&socket, "reload").0, 0);
+    wait_for_faults(&agent, &[]);
+}
+
+#[test]
+fn lost_control_socket_is_a_fault_until_it_is_restored() {
+    let cluster = TestCluster::new("socket-fault");
+    let (agent, socket) = cluster.start("a", &["--http", "127.0.0.1:0"]);
+    assert_eq!(fault_lines(&socket), [""; 0]);
+    wait_until(TIMEOUT, "a directory replaces the socket", || {
+        fs::remove_file(&socket).ok()?;
+        fs::create_dir(&socket).ok()
+    });
+    wait_for_faults(&agent, &["control_socket"]);
+    fs::remove_dir(&socket).expect("an empty directory");
+    wait_for_faults(&agent, &[]);
+}

@@ -1,0 +1,78 @@
+//! Reports of failed probes and lasting faults.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use crate::sim::{Member, Net};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn failed_peers(member: &Member) -> Vec<u16> {
+    let failures = member.handle.probe_failures().into_iter();
+    failures
+        .map(|failure| failure.id.socket_addr().port() - Net::addr(0).port())
+        .collect()
+}
+
+#[test]
+fn blocked_link_is_reported_although_relays_hide_it() {
+    let net = Net::new();
+    let mut members = [0, 1, 2, 3].map(|n| net.member(n));
+    net.run(&mut members.each_mut(), 30 * SECOND);
+    assert_eq!(members.each_ref().map(failed_peers), [[0_u16; 0]; 4]);
+    net.cut(&[2], &[3]);
+    net.run(&mut members.each_mut(), 30 * SECOND);
+    assert_eq!(
+        members.each_ref().map(failed_peers),
+        [vec![], vec![], vec![3], vec![2]]
+    );
+    for member in &members {
+        assert_eq!(member.handle.stats().probes_failed, 0);
+    }
+}
+
+#[test]
+fn name_conflict_is_a_fault_while_it_lasts() {
+    let net = Net::new();
+    let named = |n| net.member_with(n, |config| config.seeds([Net::addr(0)]).name("db"));
+    let mut first = named(0);
+    let mut second = named(1);
+    let has_fault = |member: &Member| {
+        let metrics = member.handle.prometheus();
+        metrics.contains("\nfoca_fault{kind=\"name_conflict\"} 1\n")
+    };
+    net.run(&mut [&mut first, &mut second], 20 * SECOND);
+    assert!(!has_fault(&first));
+    net.run(&mut [&mut first, &mut second], 40 * SECOND);
+    assert!(has_fault(&first) && has_fault(&second));
+    assert!(first.handle.readiness().is_ready());
+    drop(second);
+    net.run(&mut [&mut first], 90 * SECOND);
+    assert!(!has_fault(&first));
+}
+
+#[test]
+fn unresolved_seed_is_a_fault_until_it_resolves() {
+    static RESOLVES: AtomicBool = AtomicBool::new(false);
+    let net = Net::new();
+    let mut seed = net.member(0);
+    let mut member = net.member_with(1, |config| {
+        let resolve = |_: &str| match RESOLVES.load(Ordering::Relaxed) {
+            true => Ok(vec![Net::addr(0)]),
+            false => Err(io::ErrorKind::NotFound.into()),
+        };
+        let config = config.seeds([Net::addr(0)]).seed_names(["seed:7000"]);
+        config.resolver(resolve)
+    });
+    let series = "\nfoca_fault{kind=\"seed_unresolved\"} 1\n";
+    for is_faulty in [true, false] {
+        RESOLVES.store(!is_faulty, Ordering::Relaxed);
+        // The lookup runs on a thread, in real time.
+        let start = Instant::now();
+        while member.handle.prometheus().contains(series) != is_faulty {
+            assert!(start.elapsed() < 20 * SECOND, "{is_faulty}");
+            net.run(&mut [&mut seed, &mut member], SECOND);
+        }
+    }
+}
