@@ -1,4 +1,4 @@
-"""Python members and agents of the latest release, in one cluster with current ones."""
+"""Python members and agents of a release, in one cluster with current ones."""
 
 import json
 import os

@@ -1,5 +1,9 @@
 //! Nodes of the current version.
 
+#[path = "config.rs"]
+mod config;
+#[path = "identity.rs"]
+mod identity;
 #[path = "member.rs"]
 mod member;
 #[path = "metadata.rs"]

@@ -7,7 +7,9 @@
 mod current;
 #[cfg(feature = "queries")]
 mod election;
+mod features;
 mod mixed;
+mod outcomes;
 #[cfg(feature = "quorum")]
 mod quorum;
 mod released;
@@ -16,7 +18,7 @@ mod upgrade;
 
 use std::process::ExitCode;
 
-use crate::mixed::Features;
+use crate::features::Features;
 
 fn main() -> ExitCode {
     let mut passed = scenarios::all_pass();
@@ -30,7 +32,12 @@ fn main() -> ExitCode {
     }
     #[cfg(feature = "quorum")]
     {
-        passed &= quorum::passes();
+        passed &= quorum::passes(Features::Metadata);
+    }
+    #[cfg(feature = "fast")]
+    {
+        passed &= upgrade::passes(Features::Fast);
+        passed &= quorum::passes(Features::Fast);
     }
     ExitCode::from(u8::from(!passed))
 }

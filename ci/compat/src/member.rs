@@ -5,35 +5,11 @@ use std::net::SocketAddr;
 
 use foca_sim::Machine;
 use foca_sim::scenario::{Diary, Id, News, Participant};
-use serde::{Deserialize, Serialize};
 
-use super::metadata::configure;
-use super::runtime::{Config, Event, Identity, Instant, Member, Node, NodeConfig, PostcardCodec};
-use crate::mixed::Features;
-
-/// Implements this version's `Identity` for the simulator's identity, with the same encoding.
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct VersionedId(Id);
-
-impl Identity for VersionedId {
-    type Addr = SocketAddr;
-
-    fn addr(&self) -> &SocketAddr {
-        &self.0.addr
-    }
-
-    fn generation(&self) -> u64 {
-        self.0.generation.into()
-    }
-
-    fn renew(&self) -> Option<Self> {
-        self.0.next().map(Self)
-    }
-
-    fn placeholder(addr: &SocketAddr) -> Self {
-        Self(Id::at(*addr))
-    }
-}
+use super::config::configure;
+use super::identity::VersionedId;
+use super::runtime::{Config, Event, Instant, Member, Node, NodeConfig, PostcardCodec};
+use crate::features::Features;
 
 pub(crate) struct Host {
     pub(super) node: Node<VersionedId, PostcardCodec>,

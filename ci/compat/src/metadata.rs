@@ -1,24 +1,9 @@
-//! Metadata, events and encryption, for versions that support them.
+//! Metadata and events, for versions that support them.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use super::member::{Host, VersionedId, convert_instant};
-use super::runtime::{NodeConfig, PostcardCodec};
-use crate::mixed::Features;
-
-type Builder = NodeConfig<VersionedId, PostcardCodec>;
-
-/// The cluster secret, in the format of `foca-agent secret`.
-const SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-
-pub(super) fn configure(config: Builder, features: Features) -> Builder {
-    match features {
-        Features::Membership => config,
-        Features::Metadata => config.meta(&()),
-        Features::MetadataAndSecret => config.meta(&()).secret(SECRET),
-    }
-}
+use super::member::{Host, convert_instant};
 
 impl Host {
     pub(crate) const HAS_METADATA: bool = true;
@@ -38,6 +23,11 @@ impl Host {
     /// Returns the number of malformed metadata datagrams received.
     pub(crate) fn malformed(&self) -> u64 {
         self.node.meta_stats().datagrams_malformed
+    }
+
+    #[cfg(feature = "fast")]
+    pub(crate) fn patches_applied(&self) -> u64 {
+        self.node.meta_stats().patches_applied
     }
 
     pub(crate) fn send_event(&mut self, now: foca_runtime::Instant, number: u8) {

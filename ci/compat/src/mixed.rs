@@ -6,15 +6,8 @@ use foca_runtime::Instant;
 use foca_sim::Machine;
 use foca_sim::scenario::{Diary, Id, Participant, number};
 
+use crate::features::Features;
 use crate::{current, released};
-
-/// The features that members enable, if their version supports them.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Features {
-    Membership,
-    Metadata,
-    MetadataAndSecret,
-}
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Version {
@@ -30,14 +23,6 @@ impl Version {
             _ => Self::Current,
         }
     }
-}
-
-/// Counts of completed queries.
-#[derive(Debug, Default, Eq, PartialEq)]
-pub(crate) struct Outcomes {
-    pub(crate) answered: usize,
-    /// Queries that failed the way they do with a peer that lacks them.
-    pub(crate) unsupported: usize,
 }
 
 pub(crate) enum Mixed {

@@ -1,16 +1,8 @@
-//! The functions of `metadata.rs` for a released version without metadata, events and encryption.
+//! The functions of `metadata.rs` for a released version without metadata and events.
 
 use std::net::SocketAddr;
 
-use super::member::{Host, VersionedId};
-use super::runtime::{NodeConfig, PostcardCodec};
-use crate::mixed::Features;
-
-type Builder = NodeConfig<VersionedId, PostcardCodec>;
-
-pub(super) fn configure(config: Builder, _: Features) -> Builder {
-    config
-}
+use super::member::Host;
 
 impl Host {
     pub(crate) const HAS_METADATA: bool = false;

@@ -1,7 +1,7 @@
 //! The functions of `queries.rs` for a released version without queries.
 
 use super::member::Host;
-use crate::mixed::Outcomes;
+use crate::outcomes::Outcomes;
 
 impl Host {
     pub(crate) const HAS_QUERIES: bool = false;

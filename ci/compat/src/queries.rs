@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::member::{Host, convert_instant};
 use super::runtime::AskError;
-use crate::mixed::Outcomes;
+use crate::outcomes::Outcomes;
 
 impl Host {
     pub(crate) const HAS_QUERIES: bool = true;

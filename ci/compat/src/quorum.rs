@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::task::{Context, Waker};
 
 use crate::election::{STEP_MICROS, Socket, Wire, addr};
+use crate::features::Features;
 
 const MEMBERS: u16 = 5;
 const QUORUM: usize = 3;
@@ -26,9 +27,15 @@ struct Candidate {
 
 macro_rules! version {
     ($start:ident, $runtime:ident) => {
-        fn $start(number: u16, wire: &Rc<RefCell<Wire>>) -> Candidate {
+        fn $start(number: u16, features: Features, wire: &Rc<RefCell<Wire>>) -> Candidate {
+            let preset = match features {
+                #[cfg(feature = "fast")]
+                Features::Fast => $runtime::Config::fast(),
+                _ => $runtime::Config::lan(),
+            };
             let id = $runtime::NodeId::new(addr(number), 10 + u64::from(number));
             let config = $runtime::NodeConfig::new(id, $runtime::PostcardCodec)
+                .config(preset)
                 .random_seed(number.into())
                 .seeds([addr(0)])
                 .tags([("role", "worker")]);
@@ -52,24 +59,26 @@ version!(start_released, released_runtime);
 version!(start_current, foca_runtime);
 
 /// Returns whether the members agree on each leader, whichever version leads first.
-pub(crate) fn passes() -> bool {
-    let problem = [0, 1].into_iter().find_map(|parity| run(parity).err());
+pub(crate) fn passes(features: Features) -> bool {
+    let problem = [0, 1]
+        .into_iter()
+        .find_map(|parity| run(features, parity).err());
     let verdict = match &problem {
         None => "holds",
         Some(problem) => &format!("MISSED, {problem}"),
     };
-    println!("election with a quorum: {verdict}");
+    println!("election with a quorum, {features:?}: {verdict}");
     problem.is_none()
 }
 
 /// Lets every member lead in turn. The first two step down and the others crash, so that each
 /// version takes over from the other in both ways.
-fn run(released_parity: u16) -> Result<(), String> {
+fn run(features: Features, released_parity: u16) -> Result<(), String> {
     let wire = Rc::<RefCell<Wire>>::default();
     let mut candidates: Vec<Candidate> = (0..MEMBERS)
         .map(|number| match number % 2 == released_parity {
-            true => start_released(number, &wire),
-            false => start_current(number, &wire),
+            true => start_released(number, features, &wire),
+            false => start_current(number, features, &wire),
         })
         .collect();
     let mut previous_token = None;

@@ -1,5 +1,10 @@
 //! Nodes of the released version.
 
+#[cfg_attr(feature = "metadata", path = "config.rs")]
+#[cfg_attr(not(feature = "metadata"), path = "plain_config.rs")]
+mod config;
+#[path = "identity.rs"]
+mod identity;
 #[path = "member.rs"]
 mod member;
 #[cfg_attr(feature = "metadata", path = "metadata.rs")]

@@ -2,7 +2,8 @@
 
 use foca_sim::scenario::{Figure, Outcome, Scenario, run_members};
 
-use crate::mixed::{Features, Mixed};
+use crate::features::Features;
+use crate::mixed::Mixed;
 
 /// Runs of each scenario.
 const RUNS: u64 = 5;

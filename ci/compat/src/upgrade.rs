@@ -6,7 +6,9 @@ use foca_runtime::Instant;
 use foca_sim::Network;
 use foca_sim::scenario::{Diary, Id, News, Participant, address};
 
-use crate::mixed::{Features, Mixed, Outcomes, Version, either};
+use crate::features::Features;
+use crate::mixed::{Mixed, Version, either};
+use crate::outcomes::Outcomes;
 
 const RUNS: u64 = 5;
 const MEMBERS: usize = 20;
@@ -52,8 +54,20 @@ fn run(features: Features, seed: u64) -> Result<(), String> {
     cluster.check_metadata(&last)?;
     cluster.check_events()?;
     cluster.check_large_values()?;
+    #[cfg(feature = "fast")]
+    for owner in [MEMBERS, MEMBERS + 1] {
+        // The patch of a short value travels with the gossip, and that of a long one is pulled.
+        cluster.check_patch(owner, 300)?;
+        cluster.check_patch(owner, 950)?;
+    }
     cluster.check_no_errors()?;
     cluster.check_queries()
+}
+
+/// Returns about a kilobyte, of which only the start depends on `tick`.
+fn large_value(tick: u32) -> String {
+    let constant: String = (0..150_u32).map(|n| format!("{:x}", n.pow(4))).collect();
+    format!("{tick:04}{constant}")
 }
 
 struct Cluster {
@@ -138,23 +152,47 @@ impl Cluster {
     /// Checks that members of both versions get their turn, and end with the same bytes, while the
     /// current ones keep making small changes to large values.
     fn check_large_values(&mut self) -> Result<(), String> {
-        let constant: String = (0..150_u32).map(|n| format!("{:x}", n.pow(4))).collect();
-        let value = |tick: u32| format!("{tick:04}{constant}");
         let mut ticks = [0; MEMBERS + NEWCOMERS];
         for tick in 1..=120 {
             self.for_each(|member, n, now| {
                 // The released members change theirs twice, the second time under this load.
                 if matches!(member, Mixed::Current(_)) || tick == 1 || tick == 40 {
-                    either!(member, host => host.tag(now, "time", &value(tick)));
+                    either!(member, host => host.tag(now, "time", &large_value(tick)));
                     ticks[n] = tick;
                 }
             });
             self.network.run_for(Duration::from_millis(250));
         }
         let released = |member: &Mixed| matches!(member, Mixed::Released(_));
-        self.check_values(released, |n| value(ticks[n]))?;
+        self.check_values(released, |n| large_value(ticks[n]))?;
         self.network.run_for(Duration::from_secs(15));
-        self.check_values(|_| true, |n| value(ticks[n]))
+        self.check_values(|_| true, |n| large_value(ticks[n]))
+    }
+
+    /// Checks that a small change to a tag of `len` bytes reaches the members of both versions as a
+    /// patch.
+    #[cfg(feature = "fast")]
+    fn check_patch(&mut self, owner: usize, len: usize) -> Result<(), String> {
+        let values = [0, 1].map(|tick| large_value(tick)[..len].to_owned());
+        let mut applied = [0; MEMBERS + NEWCOMERS];
+        for value in &values {
+            self.for_each(|member, n, now| {
+                applied[n] = either!(member, host => host.patches_applied());
+                if n == owner {
+                    either!(member, host => host.tag(now, "time", value));
+                }
+            });
+            self.network.run_for(Duration::from_secs(3));
+        }
+        for n in (0..MEMBERS + NEWCOMERS).filter(|n| *n != owner) {
+            let member = self.network.machine(&address(n)).expect("a member");
+            let known = either!(member, host => host.metadata_of(&address(owner)));
+            let is_current = known.is_some_and(|bytes| bytes.ends_with(values[1].as_bytes()));
+            if !is_current || either!(member, host => host.patches_applied()) == applied[n] {
+                return Err(format!("member {n} did not apply the patch of {owner}"));
+            }
+        }
+        Ok(())
     }
 
     /// Checks that every member with metadata support has the `expected` tag of these `owners`.
