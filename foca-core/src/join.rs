@@ -44,11 +44,16 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     /// [`handle_datagram`](Self::handle_datagram).
     ///
     /// Needs [`enable_join_signals`](Self::enable_join_signals) and the feature `extensions`.
+    /// Without them nothing is known, so any datagram may be replayed.
     #[must_use]
     pub fn take_evidence(&mut self) -> Evidence {
         let join = self.machine.join.as_mut();
-        join.map(|join| core::mem::take(&mut join.evidence))
-            .unwrap_or_default()
+        let unknown = Evidence {
+            may_be_replayed: true,
+            ..Evidence::default()
+        };
+        let join = join.filter(|_| cfg!(feature = "extensions"));
+        join.map_or(unknown, |join| core::mem::take(&mut join.evidence))
     }
 
     /// Returns whether an anti-entropy round has ever started. It has the same requirements as

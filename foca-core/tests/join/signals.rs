@@ -114,3 +114,15 @@ fn feed_shows_whether_its_sender_is_a_newcomer() {
         assert_eq!(joiner.members().len(), 2);
     }
 }
+
+#[test]
+fn evidence_rules_out_a_replay_only_if_it_is_collected() {
+    let plain = node(id(0), Config::lan(), 0);
+    let is_collected = cfg!(feature = "extensions");
+    for (mut seed, may_be_replayed) in [(plain, true), (signalling(0), !is_collected)] {
+        let mut joiner = signalling(1);
+        joiner.announce(NOW, &addr(0)).expect("fits a datagram");
+        deliver(&mut joiner, &mut seed);
+        assert_eq!(seed.take_evidence().may_be_replayed, may_be_replayed);
+    }
+}

@@ -21,10 +21,7 @@ const INTERVAL_MIN: Duration = Duration::from_millis(1);
 /// together do not retry together.
 pub(crate) struct SeedSchedule<A> {
     addrs: Vec<A>,
-    /// The seed host names, each with the addresses from its most recent successful lookup.
-    names: BTreeMap<String, Vec<A>>,
-    /// The names for which the most recent lookup found no usable address.
-    missing: BTreeSet<String>,
+    names: BTreeMap<String, Name<A>>,
     /// Seeds that have not responded since the node started or rejoined.
     unresponsive: BTreeSet<A>,
     /// Seeds without a completed join handshake in either direction since the node started or
@@ -47,6 +44,21 @@ pub(crate) struct SeedSchedule<A> {
     random: u64,
 }
 
+/// The resolution state of a seed host name.
+struct Name<A> {
+    /// The addresses from the most recent successful lookup.
+    addrs: Vec<A>,
+    /// Whether the most recent lookup found no usable address.
+    is_missing: bool,
+}
+
+impl<A> Name<A> {
+    const UNKNOWN: Self = Self {
+        addrs: Vec::new(),
+        is_missing: false,
+    };
+}
+
 impl<A: Clone + Ord> SeedSchedule<A> {
     pub(crate) fn new(
         now: Instant,
@@ -63,8 +75,10 @@ impl<A: Clone + Ord> SeedSchedule<A> {
             aliases: BTreeMap::new(),
             is_retrying: false,
             addrs,
-            names: names.into_iter().map(|name| (name, Vec::new())).collect(),
-            missing: BTreeSet::new(),
+            names: names
+                .into_iter()
+                .map(|name| (name, Name::UNKNOWN))
+                .collect(),
             is_lookup_due: false,
             cursor: 0,
             due,
@@ -91,8 +105,8 @@ impl<A: Clone + Ord> SeedSchedule<A> {
     /// Adds a seed host name if it is new, and marks its known addresses as not having responded
     /// yet.
     pub(crate) fn add_name(&mut self, name: String) {
-        let known = self.names.entry(name).or_default();
-        self.unresponsive.extend(known.iter().cloned());
+        let known = self.names.entry(name).or_insert(Name::UNKNOWN);
+        self.unresponsive.extend(known.addrs.iter().cloned());
     }
 
     /// Restarts the backoff, with a round of join requests to the unresponsive seeds at `now`.
@@ -110,7 +124,7 @@ impl<A: Clone + Ord> SeedSchedule<A> {
 
     /// Iterates over the seed names and their resolved addresses.
     pub(crate) fn names(&self) -> impl Iterator<Item = (&String, &[A])> {
-        self.names.iter().map(|(name, addrs)| (name, &addrs[..]))
+        self.names.iter().map(|(name, known)| (name, &*known.addrs))
     }
 
     /// Reschedules the next round of join requests if the status of the node has changed.
@@ -155,7 +169,8 @@ impl<A: Clone + Ord> SeedSchedule<A> {
 
     /// Iterates over the addresses of all seeds, possibly with duplicates.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &A> {
-        self.addrs.iter().chain(self.names.values().flatten())
+        let resolved = self.names.values().flat_map(|name| &name.addrs);
+        self.addrs.iter().chain(resolved)
     }
 
     pub(crate) fn unresponsive(&self) -> impl Iterator<Item = &A> {
@@ -170,7 +185,7 @@ impl<A: Clone + Ord> SeedSchedule<A> {
     pub(crate) fn unresolved(&self) -> impl Iterator<Item = &String> {
         self.names
             .iter()
-            .filter_map(|(name, addrs)| addrs.is_empty().then_some(name))
+            .filter_map(|(name, known)| known.addrs.is_empty().then_some(name))
     }
 
     pub(crate) fn have_all_responded(&self) -> bool {
@@ -240,8 +255,8 @@ impl<A: Clone + Ord> SeedSchedule<A> {
         let Some(known) = self.names.get_mut(name) else {
             return Vec::new();
         };
-        self.missing.remove(name);
-        let before = std::mem::replace(known, addrs.clone());
+        known.is_missing = false;
+        let before = std::mem::replace(&mut known.addrs, addrs.clone());
         let mut new = addrs;
         new.retain(|addr| !before.contains(addr));
         self.unresponsive.extend(new.iter().cloned());
@@ -262,7 +277,8 @@ impl<A: Clone + Ord> SeedSchedule<A> {
     /// Records a failed lookup, keeping the name's previous addresses. Returns `true` for the first
     /// failure in a row, which should be logged.
     pub(crate) fn lookup_failed(&mut self, name: &str) -> bool {
-        self.names.contains_key(name) && self.missing.insert(name.to_owned())
+        let known = self.names.get_mut(name);
+        known.is_some_and(|known| !std::mem::replace(&mut known.is_missing, true))
     }
 
     fn schedule(&mut self, now: Instant, config: &Config) {
