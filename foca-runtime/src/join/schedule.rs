@@ -271,7 +271,8 @@ impl<A: Clone + Ord> SeedSchedule<A> {
 
     /// Iterates over the names whose most recent lookup failed.
     pub(crate) fn failing_names(&self) -> impl Iterator<Item = &str> {
-        self.missing.iter().map(String::as_str)
+        let names = self.names.iter();
+        names.filter_map(|(name, state)| state.is_missing.then_some(name.as_str()))
     }
 
     /// Records a failed lookup, keeping the name's previous addresses. Returns `true` for the first

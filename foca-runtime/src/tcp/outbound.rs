@@ -135,7 +135,11 @@ impl<S: Stream> Outbound<S> {
         }
     }
 
-    pub(super) fn position(&self, addr: SocketAddr) -> Option<usize> {
+    pub(super) fn contains(&self, addr: SocketAddr) -> bool {
+        self.position(addr).is_some()
+    }
+
+    fn position(&self, addr: SocketAddr) -> Option<usize> {
         self.peers.iter().position(|peer| peer.addr == addr)
     }
 

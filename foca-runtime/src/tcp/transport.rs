@@ -78,7 +78,7 @@ impl<N: Network> Transport for Tcp<N> {
     ) -> Poll<io::Result<()>> {
         self.task.register(cx);
         let mut frame = Frame::new(datagram)?;
-        if self.outbound.position(to).is_none() {
+        if !self.outbound.contains(to) {
             match self.inbound.respond(frame, to) {
                 Some(unsent) => frame = unsent,
                 None => return Poll::Ready(Ok(())),
