@@ -37,12 +37,10 @@ pub use participant::{Diary, News, Participant, Report};
 pub use run::{Counted, Outcome, Progress, Sample, System, run, run_counted, run_members};
 pub use runtime_member::{Around, Deployed, Recipe};
 pub use schema::{
-    Direction, Fault, Generation, Kind, Pick, Preset, Scenario, Selection, Start, WireKind,
+    Direction, Fault, Generation, Kind, MEMBERS_MAX, Pick, Preset, Scenario, Selection, Start,
+    WireKind,
 };
 pub use settings::config_of;
 pub use summary::{
     ALL_INFORMED, ALL_LISTED, FIRST_DOWN, Figure, GOODBYE_HEARD, VIEWS_RIGHT, summarise,
 };
-
-/// Maximum number of members in a scenario, including those that join later.
-pub const MEMBERS_MAX: usize = 20_000;

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use super::duration::Span;
 use super::network::NetworkSpec;
 
+/// Maximum number of members in a scenario, including those that join later.
+pub const MEMBERS_MAX: usize = 20_000;
+
 /// A simulation scenario: a cluster, its network, its faults and how long to measure.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields, default)]
@@ -13,7 +16,7 @@ pub struct Scenario {
     pub name: String,
     /// A summary in one sentence.
     pub description: String,
-    /// Initial cluster size, from 2 to [`MEMBERS_MAX`](super::MEMBERS_MAX).
+    /// Initial cluster size, from 2 to [`MEMBERS_MAX`].
     pub nodes: usize,
     /// Length of the warm-up, during which nothing is measured. All other times are relative to the
     /// end of the warm-up.

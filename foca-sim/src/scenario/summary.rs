@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::measure::Detection;
 use super::run::Outcome;
 
 /// Summary statistics of one metric over several runs. Infinity and NaN serialize as `null` in
@@ -122,7 +123,7 @@ pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
 
 /// Iterates over the crashes or graceful leaves that peers could detect and after which the member
 /// did not restart.
-fn detections(outcomes: &[Outcome], graceful: bool) -> impl Iterator<Item = &super::Detection> {
+fn detections(outcomes: &[Outcome], graceful: bool) -> impl Iterator<Item = &Detection> {
     let all = outcomes.iter().flat_map(|outcome| &outcome.detections);
     all.filter(move |detection| {
         detection.graceful == graceful && !detection.returned && !detection.unseen

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::MEMBERS_MAX;
 use super::duration::Span;
 use super::error::ScenarioError;
 use super::network::{LinkSpec, NetworkSpec};
-use super::schema::{Fault, Kind, Scenario, Selection};
+use super::schema::{Fault, Kind, MEMBERS_MAX, Scenario, Selection};
 
 /// Validates everything except the protocol settings, and returns the first error.
 pub(super) fn validate(scenario: &Scenario) -> Result<(), ScenarioError> {

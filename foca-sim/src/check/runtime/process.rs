@@ -11,7 +11,7 @@ use foca_core::Instant;
 use foca_runtime::metadata::UserEvents;
 use foca_runtime::{Election, Handle, MemberView, NodeId, Queries, Updates};
 
-use super::roster::Replicas;
+use super::roster::{Replicas, is_worker};
 use super::world::World;
 use crate::Machine;
 use crate::levels::DriverMachine;
@@ -34,10 +34,6 @@ pub(super) fn host_of(addr: &SocketAddr) -> u16 {
         IpAddr::V4(ip) => ip.to_bits() as u16,
         IpAddr::V6(ip) => ip.to_bits() as u16,
     }
-}
-
-pub(super) fn is_worker(member: &MemberView) -> bool {
-    member.tag("role") == "worker"
 }
 
 /// Returns the filter of an election.

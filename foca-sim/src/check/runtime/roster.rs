@@ -7,7 +7,6 @@ use std::sync::Arc;
 use foca_runtime::{MemberView, RosterChange, State, Update};
 
 use super::invariant::Invariant;
-use super::process::is_worker;
 
 type Entries = BTreeMap<(SocketAddr, u64), Arc<MemberView>>;
 
@@ -82,4 +81,8 @@ impl Replicas {
 
 fn key(member: &MemberView) -> (SocketAddr, u64) {
     (member.id.socket_addr(), member.id.generation())
+}
+
+pub(super) fn is_worker(member: &MemberView) -> bool {
+    member.tag("role") == "worker"
 }
