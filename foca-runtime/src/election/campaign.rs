@@ -4,6 +4,7 @@
 //! lets the node demote peers and step down while the application sleeps.
 
 use std::collections::BTreeMap;
+use std::panic::Location;
 use std::sync::{Arc, Weak};
 
 use foca_core::Instant;
@@ -17,8 +18,21 @@ use crate::election::reachability::ReachabilityCheck;
 use crate::log_throttle::LogThrottle;
 
 /// Identifies the campaign of an [`Election`](crate::Election) and its clones.
-#[derive(Clone, Default)]
-pub(crate) struct CampaignId(Arc<()>);
+#[derive(Clone)]
+pub(crate) struct CampaignId {
+    handle: Arc<()>,
+    created_at: &'static Location<'static>,
+}
+
+impl CampaignId {
+    #[track_caller]
+    pub(crate) fn new() -> Self {
+        Self {
+            handle: Arc::new(()),
+            created_at: Location::caller(),
+        }
+    }
+}
 
 /// The progress of this node since it last moved to the back of the line or was replaced.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -29,11 +43,12 @@ pub(crate) enum Turn {
 }
 
 pub(crate) struct Campaign<I> {
-    id: Weak<()>,
+    handle: Weak<()>,
+    created_at: &'static Location<'static>,
     pub(crate) quorum: usize,
     /// Whether the filter accepted each participant. Includes peers that are down, because their
     /// return must not wait for the application.
-    pub(crate) candidacies: BTreeMap<MemberKey, (I, bool)>,
+    candidacies: BTreeMap<MemberKey, (I, bool)>,
     /// The number of candidates that cannot be pinged, because they publish no election record.
     unrecorded: usize,
     pub(crate) turn: Turn,
@@ -48,22 +63,22 @@ pub(crate) struct Campaign<I> {
 impl<I: Addressable> Campaign<I> {
     /// Returns the position of the campaign of `id`, and adds one if necessary.
     ///
-    /// A new ID inherits the campaign of a dropped one, because an application may create its
-    /// election anew for each call.
+    /// An application may create its election anew for each call, and filters cannot be compared.
+    /// So a new ID inherits a dropped campaign from the same line of code, or else an unused one.
     pub(crate) fn find(campaigns: &mut Vec<Self>, id: &CampaignId) -> usize {
-        let id = Arc::downgrade(&id.0);
-        let own = campaigns.iter().position(|known| known.id.ptr_eq(&id));
-        let dropped = || {
-            campaigns
-                .iter()
-                .position(|known| known.id.strong_count() == 0)
-        };
-        if let Some(index) = own.or_else(dropped) {
-            campaigns[index].id = id;
+        let handle = Arc::downgrade(&id.handle);
+        let find = |matches: &dyn Fn(&Self) -> bool| campaigns.iter().position(matches);
+        let index = find(&|known| known.handle.ptr_eq(&handle))
+            .or_else(|| find(&|known| known.is_dropped() && known.created_at == id.created_at))
+            .or_else(|| find(&|known| known.is_dropped() && known.candidacies.is_empty()));
+        if let Some(index) = index {
+            campaigns[index].handle = handle;
+            campaigns[index].created_at = id.created_at;
             return index;
         }
         campaigns.push(Self {
-            id,
+            handle,
+            created_at: id.created_at,
             quorum: 1,
             candidacies: BTreeMap::new(),
             unrecorded: 0,
@@ -128,6 +143,16 @@ impl<I: Addressable> Campaign<I> {
                 "the election has no leader, because too few active members match its filter"
             ),
         }
+    }
+
+    pub(crate) fn is_dropped(&self) -> bool {
+        self.handle.strong_count() == 0
+    }
+
+    /// Returns whether the two filters may be the same, because they disagree about no member.
+    pub(crate) fn agrees_with(&self, other: &Self) -> bool {
+        let mut results = other.candidacies.values();
+        results.all(|(id, is_candidate)| self.accepts(id) != Some(!is_candidate))
     }
 
     /// Returns whether the next candidate would not see that `rank` is behind it.

@@ -14,7 +14,7 @@ use crate::election::ranking::{Position, Records};
 use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::DEMOTIONS_MAX;
 
-/// There are as many as the application has had elections at one time.
+/// Bounded by the elections that each line of the application has had at one time.
 pub(crate) struct Campaigns<I>(Vec<Campaign<I>>);
 
 impl<I: Addressable> Campaigns<I> {
@@ -56,7 +56,11 @@ impl<I: Addressable> Campaigns<I> {
             if campaign.has_quorum() {
                 // Only one side of a partition has a quorum, so its leader need not guess who was
                 // cut off. It keeps every such peer behind itself, whatever the peer's clock.
-                if campaign.prospect(records, reachability, Some(addr)) == Some(Turn::Led) {
+                if campaign.turn == Turn::Led
+                    && campaign
+                        .prospect(records, reachability, Some(addr))
+                        .is_some()
+                {
                     let rank = rank.unwrap_or_default().max(records.own_position.rank);
                     campaign.demotions.insert(Position::new(rank, addr));
                 }
@@ -98,13 +102,25 @@ impl<I: Addressable> Campaigns<I> {
         }
     }
 
-    /// Restarts the handover delay of one election, including its other handles.
+    /// Restarts the handover delay of one election, and of those that may be its other handles.
     pub(crate) fn pause(&mut self, now: Instant, id: &CampaignId) {
-        let candidacies = self.get(id).candidacies.clone();
-        let is_same = |campaign: &&mut Campaign<I>| campaign.candidacies == candidacies;
-        for campaign in self.0.iter_mut().filter(is_same) {
-            campaign.paused_at = Some(now);
+        let rejected = Campaign::find(&mut self.0, id);
+        for index in 0..self.0.len() {
+            if self.0[index].agrees_with(&self.0[rejected]) {
+                self.0[index].paused_at = Some(now);
+            }
         }
+    }
+
+    /// Removes the dropped campaigns that may be this election without its quorum. They would
+    /// demote peers and keep this node from stepping down, as if it led.
+    pub(crate) fn prune(&mut self, id: &CampaignId) {
+        let index = Campaign::find(&mut self.0, id);
+        let kept = self.0.remove(index);
+        self.0.retain(|other| {
+            !(other.is_dropped() && other.quorum < kept.quorum && other.agrees_with(&kept))
+        });
+        self.0.push(kept);
     }
 
     /// Handles this node's move to the back of the line.

@@ -52,20 +52,17 @@ impl<I: Addressable> Handover<I> {
         self.restarted_at = now;
     }
 
-    /// Keeps a superseded view entry until the delay has passed. `own` is this node's position, and
-    /// peers have yet to fetch `unsent_bytes` of the change.
-    pub(crate) fn remember(
-        &mut self,
-        now: Instant,
-        own: Position,
-        was: Superseded<I>,
-        unsent_bytes: u32,
-    ) {
-        let start = now + TRANSFER_PER_KILOBYTE * (unsent_bytes / 1_000);
+    /// Keeps a superseded view entry until the delay has passed. `own` is this node's position.
+    pub(crate) fn remember(&mut self, now: Instant, own: Position, was: Superseded<I>) {
+        let transfer = |was: &Superseded<I>| TRANSFER_PER_KILOBYTE * (was.unsent_bytes / 1_000);
+        let start = now + transfer(&was);
         let index = self.recent.partition_point(|(at, _)| *at <= start);
         let newest_first = self.recent.range(..index).rev();
-        let mut latest = newest_first.take_while(|(at, _)| start < *at + SHORT_LIVED);
-        if unsent_bytes < 1_000 && latest.any(|(_, other)| other.position == was.position) {
+        let mut latest = newest_first.take_while(|(at, _)| now < *at + SHORT_LIVED);
+        let is_same = |(_, other): &(_, Superseded<I>)| {
+            other.position == was.position && transfer(other).is_zero()
+        };
+        if start == now && latest.any(is_same) {
             return;
         }
         self.recent.insert(index, (start, was));

@@ -109,6 +109,19 @@ impl<I: Addressable> Records<I> {
         })
     }
 
+    /// Captures the standing of a view entry that is about to be replaced or removed.
+    pub(crate) fn supersede(&self, member: &MemberView<I>, unsent_bytes: u32) -> Superseded<I> {
+        let position = self.position(member);
+        let peer = self.peers.get(&position.addr);
+        Superseded {
+            position,
+            member: member.clone(),
+            witnesses: self.witnesses(position).collect(),
+            record: peer.map(|peer| peer.record.clone()),
+            unsent_bytes,
+        }
+    }
+
     /// Returns whether any member demotes the one at `position`, in any election.
     pub(crate) fn is_demoted(&self, position: Position) -> bool {
         self.witnesses(position).next().is_some()
@@ -122,7 +135,14 @@ impl<I: Addressable> Records<I> {
         quorum: usize,
         is_candidate: impl Fn(MemberKey) -> bool,
     ) -> bool {
-        let is_dispensable = |peer: &Participant<I>| peer.is_suspect && !peer.record.may_lead();
+        let is_replaced = |peer: &Participant<I>| {
+            self.iter().any(|(other, record)| {
+                record.has_yielded && record.token > peer.record.token && is_candidate(other.addr)
+            })
+        };
+        let is_dispensable = |peer: &Participant<I>| {
+            peer.is_suspect && (!peer.record.may_lead() || is_replaced(peer))
+        };
         quorum > 1 && self.peers.get(&position.addr).is_some_and(is_dispensable)
             || self.witnesses(position).any(is_candidate)
     }
@@ -136,6 +156,10 @@ pub(crate) struct Superseded<I> {
     pub(crate) member: MemberView<I>,
     /// The members that demoted it. It cannot have led the elections in which they are candidates.
     pub(crate) witnesses: Vec<MemberKey>,
+    /// The record of a peer, which may have led by demoting a senior one.
+    pub(crate) record: Option<Record>,
+    /// The bytes of this node's change that peers have yet to fetch.
+    pub(crate) unsent_bytes: u32,
 }
 
 /// A snapshot of all inputs to an election.
@@ -256,14 +280,16 @@ impl<I: Addressable> Standings<I> {
     ) -> bool {
         let is_own = first == self.records.own_position;
         let is_announced = !is_own || self.announced.as_ref().is_none_or(is_candidate);
-        is_announced
-            && self
-                .recent
-                .iter()
-                .all(|was| match was.position.addr == first.addr {
-                    _ if was.witnesses.iter().copied().any(&is_witness) => true,
-                    true => is_candidate(&was.member),
-                    false => was.position > first || !is_candidate(&was.member),
-                })
+        let demotes_first = |record: &Record| record.demotes(first.addr, first.rank);
+        let allows_first = |was: &Superseded<I>| {
+            if was.position.addr == first.addr {
+                return is_candidate(&was.member);
+            }
+            let was_ahead = was.position < first || was.record.as_ref().is_some_and(demotes_first);
+            !was_ahead
+                || !is_candidate(&was.member)
+                || was.witnesses.iter().copied().any(&is_witness)
+        };
+        is_announced && self.recent.iter().all(allows_first)
     }
 }

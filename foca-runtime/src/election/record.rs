@@ -51,13 +51,6 @@ impl Record {
         self.token > 0 && !self.has_yielded
     }
 
-    /// Returns whether peers would name the wrong leader until they have this record instead of
-    /// `before`. A token alone can wait, because the store corrects a successor that lacks it.
-    pub(crate) fn is_urgent(&self, before: &Self) -> bool {
-        (self.rank, self.may_lead()) != (before.rank, before.may_lead())
-            || self.demotions != before.demotions
-    }
-
     /// Returns whether this record asks the member at `addr`, whose election rank is `rank`, to go
     /// to the back of the line of succession.
     pub(crate) fn demotes(&self, addr: MemberKey, rank: u64) -> bool {

@@ -12,7 +12,7 @@ use crate::election::campaigns::Campaigns;
 use crate::election::down_peers::DownPeers;
 use crate::election::handover::Handover;
 use crate::election::member_key::MemberKey;
-use crate::election::ranking::{Participant, Position, Records, Standings, Superseded, Tally};
+use crate::election::ranking::{Participant, Position, Records, Standings, Tally};
 use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::Record;
 use crate::election::stability::Stability;
@@ -169,9 +169,9 @@ impl<I: Addressable> ElectionState<I> {
         }
         let known = self.remove_record(addr);
         if let Some(record) = record {
-            let has_new_token = known
-                .as_ref()
-                .is_some_and(|known| known.record.token != record.token);
+            let is_new = |known: &Participant<I>| known.record.token != record.token;
+            let has_new_token =
+                known.as_ref().is_some_and(is_new) && record.token > self.records.own.token;
             let participant = Participant::new(member, record, known);
             Arc::make_mut(&mut self.records)
                 .peers
@@ -223,21 +223,16 @@ impl<I: Addressable> ElectionState<I> {
 
     /// Keeps a superseded view entry until the handover delay has passed.
     fn remember(&mut self, now: Instant, was: &MemberView<I>, unsent_bytes: u32) {
-        let position = self.records.position(was);
+        let mut was = self.records.supersede(was, unsent_bytes);
+        let addr = was.position.addr;
         let own = self.records.own_position;
-        let mut witnesses = Vec::from_iter(self.records.witnesses(position).filter(|_| !was.is_me));
         let mut campaigns = self.campaigns.iter();
-        if self.handover.is_newcomer(position.addr)
-            && campaigns.any(|campaign| campaign.demotions.contains(position.addr))
+        if self.handover.is_newcomer(addr)
+            && campaigns.any(|campaign| campaign.demotions.contains(addr))
         {
-            witnesses.push(own.addr);
+            was.witnesses.push(own.addr);
         }
-        let was = Superseded {
-            position,
-            member: was.clone(),
-            witnesses,
-        };
-        self.handover.remember(now, own, was, unsent_bytes);
+        self.handover.remember(now, own, was);
     }
 }
 
@@ -264,8 +259,8 @@ impl<I: Addressable> ElectionState<I> {
         self.is_dirty |= self
             .campaigns
             .handle_timeout(now, handover_delay, &self.records);
-        self.is_dirty |= self.campaigns.any_with_quorum(|_| true)
-            && self.reachability.run(now, handover_delay, &self.records);
+        self.reachability.is_in_doubt &= self.campaigns.any_with_quorum(|_| true);
+        self.is_dirty |= self.reachability.run(now, handover_delay, &self.records);
         if !take(&mut self.is_dirty) {
             return;
         }
@@ -303,9 +298,8 @@ impl<I: Addressable> ElectionState<I> {
             return Some(Action::Ping(peer));
         }
         if take(&mut self.must_publish) {
-            let own = &self.records.own;
-            let before = self.published.replace(own.clone());
-            self.must_flush |= before.is_none_or(|before| own.is_urgent(&before));
+            self.must_flush = true;
+            let own = self.published.insert(self.records.own.clone());
             return Some(Action::Publish(own.to_string()));
         }
         if take(&mut self.must_flush) {
@@ -388,6 +382,7 @@ impl<I: Addressable> ElectionState<I> {
         tally: Tally<I>,
     ) -> Option<u64> {
         self.must_flush |= tally.has_withdrawn;
+        self.campaigns.prune(id);
         let campaign = self.campaigns.get(id);
         let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
         let floor = tally.token_floor;

@@ -198,11 +198,12 @@ where
     ///
     /// All members must use the same filter. A node that is not a candidate only observes.
     #[must_use]
+    #[track_caller]
     pub fn election(
         &self,
         candidates: impl Fn(&MemberView<I>) -> bool + Send + Sync + 'static,
     ) -> Election<I, C, B> {
-        let campaign = CampaignId::default();
+        let campaign = CampaignId::new();
         self.elect(|election, _| _ = election.campaigns.get(&campaign));
         Election {
             node: self.clone(),

@@ -207,8 +207,9 @@ where
     /// }
     /// ```
     #[must_use]
+    #[track_caller]
     pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
-        let (_, leadership) = self.evaluate_election(&CampaignId::default(), &candidates, 1);
+        let (_, leadership) = self.evaluate_election(&CampaignId::new(), &candidates, 1);
         leadership.map(|leadership| leadership.token)
     }
 

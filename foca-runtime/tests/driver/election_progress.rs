@@ -311,3 +311,19 @@ fn drain_does_not_wait_for_the_rate_limit() {
     cluster.run(SECOND * 5 / 2);
     assert_eq!(cluster.leaders(), [1]);
 }
+
+#[test]
+fn undrain_waits_whenever_it_follows_a_large_drain() {
+    let mut cluster = Cluster::start(3, 0);
+    cluster.run(10 * SECOND);
+    let senior = cluster.members[0].handle.clone();
+    let tags = [("role", "drained"), ("shards", &"x".repeat(30_000))];
+    senior.set_tags(tags).unwrap();
+    // The delay for that change starts after three seconds.
+    cluster.run(3 * SECOND + TICK / 10);
+    assert_eq!(cluster.leaders(), [1]);
+    // Brings the node's clock up to date.
+    cluster.run(Duration::ZERO);
+    senior.set_tag("role", "worker").unwrap();
+    assert_eq!(cluster.leaders(), [1]);
+}

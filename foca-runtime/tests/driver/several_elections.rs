@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use foca_runtime::testing::Heard;
-use foca_runtime::{Config, Election, NodeId, PostcardCodec};
+use foca_runtime::{Config, Election, MemberView, NodeId, PostcardCodec};
 
 use crate::log::Log;
 use crate::sim::{Member, Net};
@@ -179,4 +179,78 @@ fn pause_of_all_other_candidates_is_no_reason_to_restart() {
     cluster.keep_leading(&[], 10 * SECOND);
     assert_eq!(cluster.members[0].handle.identity().generation(), EPOCH);
     assert_eq!(cluster.leaders().len(), 1);
+}
+
+/// Rule: LEAD-1
+#[test]
+fn demoted_senior_waits_for_the_handover_delay_when_its_leader_departs() {
+    let members = ["js", "js", "j", "j", "j"];
+    let mut cluster = Cluster::start(&members, &[('j', 3), ('s', 2)], Duration::ZERO);
+    cluster.net.cut(&[0, 1], &[2, 3, 4]);
+    cluster.keep_leading(&[], 20 * SECOND);
+    cluster.net.heal();
+    cluster.keep_leading(&[('j', 2)], 25 * SECOND);
+    cluster.members[2].handle.leave();
+    cluster.run(SECOND);
+    assert_eq!(cluster.leaders(), [('s', 0)]);
+    cluster.keep_leading(&[], 2 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 0), ('s', 0)]);
+}
+
+/// Rule: LEAD-4
+#[test]
+fn quorum_does_not_wait_for_a_suspect_that_was_replaced() {
+    let mut cluster = Cluster::start(&["j"; 3], &[('j', 2)], 40 * SECOND);
+    for (names, leader) in [("", 1), ("j", 0)] {
+        cluster.members[0].handle.set_tag("in", names).unwrap();
+        cluster.keep_leading(&[], 3 * SECOND);
+        assert_eq!(cluster.leaders(), [('j', leader)]);
+    }
+    cluster.paused = vec![1];
+    cluster.keep_leading(&[('j', 0)], 5 * SECOND);
+    cluster.elections[0].2.step_down();
+    cluster.keep_leading(&[], 3 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 2)]);
+}
+
+fn is_in(name: char) -> impl Fn(&MemberView) -> bool {
+    move |peer| peer.tag("in").contains(name)
+}
+
+#[test]
+fn elections_that_are_polled_in_turn_keep_their_own_candidates() {
+    let mut cluster = Cluster::start(&["a", "ab", "ab"], &[], Duration::ZERO);
+    let poll = |cluster: &mut Cluster, seconds| {
+        let mut leaders = Vec::new();
+        for _ in 0..seconds {
+            cluster.run(SECOND);
+            leaders = Vec::from_iter((0..3).filter(|n| {
+                let node = &cluster.members[*n].handle;
+                let is_running = !cluster.paused.contains(n);
+                let leads = is_running && node.leading(is_in('a')).is_some();
+                let _ = is_running && node.leading(is_in('b')).is_some();
+                leads
+            }));
+        }
+        leaders
+    };
+    assert_eq!(poll(&mut cluster, 4), [0]);
+    cluster.paused = vec![0];
+    assert_eq!(poll(&mut cluster, 12), [1]);
+    cluster.paused.clear();
+    assert_eq!(poll(&mut cluster, 10), [1]);
+}
+
+#[test]
+fn temporary_handle_is_no_second_election() {
+    let mut cluster = Cluster::start(&["j"; 5], &[('j', 3)], Duration::ZERO);
+    let node = cluster.members[0].handle.clone();
+    node.election(is_in('j')).rejected(2 * EPOCH);
+    assert_eq!(cluster.leaders(), []);
+    cluster.keep_leading(&[], 3 * SECOND);
+
+    assert!(node.leading(is_in('j')).is_some());
+    cluster.net.cut(&[0], &[2, 3, 4]);
+    cluster.keep_leading(&[], 12 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 1)]);
 }

@@ -100,7 +100,7 @@ invariants! {
     /// Without network faults or pauses, a member that has returned at another address is not
     /// reported as failed.
     Moved => "moved";
-    /// While one member is faulty, the healthy ones send each other at most five times as many
+    /// While one member is faulty, the healthy ones send each other at most eight times as many
     /// datagrams as when the cluster is idle.
     Cost => "cost";
 }

@@ -11,7 +11,7 @@ use crate::check::runtime::cluster::Cluster;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 use crate::check::runtime::world::{draw, shuffled};
-use crate::check::time_limits::detects_within;
+use crate::check::time_limits::{detects_within, heals_within};
 
 const DRILLS_PER_RUN: usize = 2;
 
@@ -99,27 +99,23 @@ fn partition_between_elections(run: &mut Run<'_>, _: u16) {
 fn lost_quorum(run: &mut Run<'_>, leader: u16) {
     let plan = run.cluster.plan;
     let mut paused = followers(&mut run.cluster, leader);
-    // The pause tolerance applies to a member that may be a leader.
-    let never_led = |host: &u16| !run.cluster.processes[host].has_led;
-    let failed = paused.iter().position(never_led);
-    let failed = failed.map(|position| paused.remove(position));
+    let failed = paused.remove(0);
     run.workload.is_reliable = false;
     staleness(run).healthy.clear();
-    if let Some(failed) = failed {
-        run.cluster.note(format!("the host of {failed} fails"));
-        run.faults
-            .isolate(&mut run.cluster, failed.into(), vec![failed]);
-        run.advance_until(detects_within(&plan.config, plan.nodes), |cluster| {
-            let view = cluster.processes[&leader].node.view();
-            let member = view.get(&cluster.addr(failed));
-            member.is_none_or(|member| member.state != State::Alive)
-        });
-    }
+    run.cluster.note(format!("the host of {failed} fails"));
+    run.faults
+        .isolate(&mut run.cluster, failed.into(), vec![failed]);
+    run.advance_until(detects_within(&plan.config, plan.nodes), |cluster| {
+        let view = cluster.processes[&leader].node.view();
+        let member = view.get(&cluster.addr(failed));
+        member.is_none_or(|member| member.state != State::Alive)
+    });
     let identity = run.cluster.processes[&leader].node.identity();
     run.cluster.note(format!("{paused:?} pause"));
     for host in &paused {
         run.cluster.pause((*host).into(), *host);
     }
+    let mark = run.cluster.declared_down.len();
     let pause = run.random_outage();
     run.advance(pause);
     run.cluster.note("the pause ends".to_owned());
@@ -127,12 +123,19 @@ fn lost_quorum(run: &mut Run<'_>, leader: u16) {
         run.cluster.resume((*host).into());
     }
     let limit = scaled(run, ELECTS_WITHIN);
-    let has_leader = |cluster: &Cluster<'_>| {
-        cluster.view_problem(failed).is_some()
-            || cluster.leaders().iter().any(|host| Some(*host) != failed)
-    };
     // Members that were declared down have to find each other first.
-    run.advance_until(limit, |cluster| cluster.view_problem(failed).is_none());
+    let downs = &run.cluster.declared_down[mark..];
+    if downs
+        .iter()
+        .any(|(by, host)| *by != failed && *host != failed)
+    {
+        let heals = heals_within(&plan.config, plan.nodes);
+        run.advance_until(heals, |cluster| {
+            cluster.view_problem(Some(failed)).is_none()
+        });
+    }
+    run.advance(run.tick);
+    let has_leader = |cluster: &Cluster<'_>| cluster.leaders().iter().any(|host| *host != failed);
     if run.cluster.quorum() > 1 && !run.advance_until(limit, has_leader) {
         let seen = format!("no leader {limit:?} after the quorum has resumed");
         run.cluster.violate(Invariant::Progress, seen);
@@ -141,9 +144,7 @@ fn lost_quorum(run: &mut Run<'_>, leader: u16) {
         let seen = format!("{leader} appears to restart, because {paused:?} paused");
         run.cluster.violate(Invariant::Handover, seen);
     }
-    if let Some(failed) = failed {
-        run.faults.heal(&mut run.cluster, failed.into());
-    }
+    run.faults.heal(&mut run.cluster, failed.into());
 }
 
 /// Restarts the leader after its successor has taken over, perhaps with a slower clock.

@@ -69,12 +69,12 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
     while run.cluster.now() < not_before.max(holds_since + lasts) {
         run.advance(run.tick);
         let now = run.cluster.now();
-        let mut leaderless = None;
+        let mut leaderless = Vec::new();
         for (election, previous) in previous.iter_mut().enumerate() {
             let leaders = run.cluster.leaders_of(election);
             if !has_leader(&run.cluster, election, &healthy, &leaders, previous) {
                 let seen = format!("{leaders:?} lead election {election} after {previous:?}");
-                leaderless = Some((seen, waits_for(&run.cluster, election, &healthy)));
+                leaderless.push((waits_for(&run.cluster, election, &healthy), seen));
             }
             *previous = leaders;
         }
@@ -100,7 +100,10 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
                 format!("{host} has not converged"),
             ))
         } else {
-            leaderless.map(|(seen, wait)| (Invariant::Progress, elects_by + wait, seen))
+            leaderless
+                .into_iter()
+                .min()
+                .map(|(wait, seen)| (Invariant::Progress, elects_by + wait, seen))
         };
         let Some((invariant, deadline, seen)) = lapse else {
             continue;
@@ -135,9 +138,9 @@ fn has_leader(
     // A member does not step down for one election while it leads another.
     let is_blocked = faulty.iter().any(|host| {
         let process = &cluster.processes[host];
-        process.leads_any() && !process.leads(election)
+        process.leads_any() && !cluster.process_faults.is_paused(process.addr)
     });
-    if near.len() < electorate.quorum || is_blocked {
+    if near.len() < electorate.quorum || is_blocked && leaders.is_empty() {
         return true;
     }
     match faulty.is_empty() || electorate.has_majority_quorum() {

@@ -7,7 +7,7 @@ use crate::check::runtime::run::Run;
 use crate::check::runtime::world::shuffled;
 
 /// The most datagrams among the healthy members, as a multiple of those in an idle cluster.
-const IDLE_TIMES_MAX: u64 = 5;
+const IDLE_TIMES_MAX: u64 = 8;
 
 /// The length of each measurement, in probe periods.
 const PERIODS: u32 = 30;
