@@ -19,8 +19,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.is_probing_indirectly()
     }
 
-    /// Takes the target of the most recent successful probe if its direct ack never arrived, so
-    /// that only a relay reached it. Call it after [`handle_timeout`](Self::handle_timeout).
+    /// Takes the target of the most recent probe that succeeded through a relay, and whose
+    /// direct ack never arrived. Call it after [`handle_timeout`](Self::handle_timeout).
     #[must_use]
     pub fn take_relayed_probe(&mut self) -> Option<I> {
         self.machine.last_relayed_probe.take()

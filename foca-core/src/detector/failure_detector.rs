@@ -216,7 +216,10 @@ impl<I: Identity> FailureDetector<I> {
         if let Some(probe) = probe.filter(|pending| pending.ping.is(from, number))
             && probe.stage != Stage::Unsent
         {
-            probe.has_direct_ack = true;
+            #[cfg(feature = "extensions")]
+            {
+                probe.has_direct_ack = true;
+            }
             if let Some(sent) = probe.mark_acked() {
                 // A sample longer than a probe period indicates a stall, so cap it.
                 let sample = now.duration_since(sent).min(config.probe_period);

@@ -138,6 +138,7 @@ pub(crate) struct Probe<I> {
     /// times out before any `PingReq` to a relay was sent.
     pub(crate) needs_relay: bool,
     /// Whether the target's own `Ack` has arrived, as opposed to one through a relay.
+    #[cfg(feature = "extensions")]
     pub(crate) has_direct_ack: bool,
     pub(crate) ping: Outstanding<I>,
     pub(crate) times: Times,

@@ -45,32 +45,48 @@ impl<T: Types> Machine<T> {
         self.reconnect(now, State::Down, task.members);
     }
 
-    /// Announces to up to `wanted` departed members in `state`, preferring recent departures and
-    /// skipping those suppressed by flap damping. Returns whether there was any.
+    /// Announces to up to `wanted` departed members in `state`, preferring recent departures.
+    /// Returns whether there was any.
     fn reconnect(&mut self, now: Instant, state: State, wanted: usize) -> bool {
         let mut chosen = Vec::new();
-        while chosen.len() < wanted {
-            let members = &self.members;
-            let table = members.table();
-            let departed = table.inactive_len() as u32;
-            let discovery = &mut self.gossip.discovery;
-            let sample_len = discovery.next_sample_len(departed, &mut self.random);
-            let is_candidate = |slot: &Slot| {
-                table[*slot].member.state == state
-                    && !members.is_suppressed(now, *slot)
-                    && !chosen.contains(slot)
-            };
-            // The tombstone that expires last is the newest.
-            let latest = table
-                .draw_inactive(&mut self.random)
-                .filter(is_candidate)
-                .take(sample_len as usize)
-                .max_by_key(|slot| members.expires_at(*slot));
-            let Some(slot) = latest else { break };
+        while chosen.len() < wanted
+            && let Some(slot) = self.draw_recent(now, state, &chosen)
+        {
             chosen.push(slot);
-            self.announce_to(now, table[slot].member.id.clone(), 0);
+            self.announce_to(now, self.members[slot].member.id.clone(), 0);
         }
         !chosen.is_empty()
+    }
+
+    /// Returns the member that departed last, in a random sample of those in `state` that are
+    /// neither `chosen` nor suppressed by flap damping.
+    fn draw_recent(&mut self, now: Instant, state: State, chosen: &[Slot]) -> Option<Slot> {
+        let table = self.members.table();
+        let departed = table.inactive_len() as u32;
+        let discovery = &mut self.gossip.discovery;
+        let mut left = discovery.next_sample_len(departed, &mut self.random);
+        let mut latest = None;
+        let mut latest_expiry = Instant::ZERO;
+        // Iterator adapters would take more flash.
+        for slot in table.draw_inactive(&mut self.random) {
+            if table[slot].member.state != state
+                || self.members.is_suppressed(now, slot)
+                || chosen.contains(&slot)
+            {
+                continue;
+            }
+            // The tombstone that expires last is the newest.
+            let expiry = self.members.expires_at(slot).unwrap_or(Instant::ZERO);
+            if expiry >= latest_expiry {
+                latest = Some(slot);
+                latest_expiry = expiry;
+            }
+            left -= 1;
+            if left == 0 {
+                break;
+            }
+        }
+        latest
     }
 
     /// Returns the settings for periodically asking peers for more members, or `None` if that is

@@ -22,11 +22,16 @@ impl<T: Types> Machine<T> {
             Some(Stage::Direct(_)) => return self.start_indirect_probe(now),
             Some(Stage::Indirect { .. }) => self.fail_probe(now),
             Some(Stage::Acked(_)) => {
-                let probe = self.detector.end_probe();
-                if cfg!(feature = "extensions") {
-                    let relayed = probe.filter(|probe| !probe.has_direct_ack);
-                    self.last_relayed_probe = relayed.map(|probe| probe.ping.target);
+                #[cfg(feature = "extensions")]
+                if let Some(probe) = self
+                    .detector
+                    .probe
+                    .as_ref()
+                    .filter(|probe| !probe.has_direct_ack)
+                {
+                    self.last_relayed_probe = Some(probe.ping.target.clone());
                 }
+                self.detector.end_probe();
                 self.detector.on_probe_succeeded();
             }
             None => {}
@@ -51,6 +56,7 @@ impl<T: Types> Machine<T> {
             },
             scheduled: Stage::Unsent,
             needs_relay: false,
+            #[cfg(feature = "extensions")]
             has_direct_ack: false,
             ping: Outstanding::new(to.clone(), incarnation, number),
             times: self.detector.probe_times(now, &self.config, &self.members),

@@ -62,8 +62,9 @@ pub(crate) struct Machine<T: Types> {
     pub(crate) extension: Option<Box<Extension<T::I>>>,
     /// The target of the most recent failed probe, until the caller takes it.
     pub(crate) last_probe_failure: Option<T::I>,
-    /// The target of the most recent successful probe if only a relay reached it, until the caller
+    /// The target of the most recent probe that succeeded only through a relay, until the caller
     /// takes it.
+    #[cfg(feature = "extensions")]
     pub(crate) last_relayed_probe: Option<T::I>,
     /// State for reporting steps of the join handshake. `None` unless the caller has enabled that.
     pub(crate) join: Option<Box<JoinSignals<T::I>>>,
@@ -100,6 +101,7 @@ impl<T: Types> Machine<T> {
             config,
             extension: None,
             last_probe_failure: None,
+            #[cfg(feature = "extensions")]
             last_relayed_probe: None,
             join: None,
         })
