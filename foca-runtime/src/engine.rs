@@ -33,7 +33,7 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     observers: Option<Box<dyn BorrowMut<Observers<I>> + Send>>,
     retention: Retention,
     stability: Stability,
-    /// The total time that the machine had been suspended when the driver last checked.
+    /// The total time that the machine had been suspended at the most recent stall.
     pub(crate) suspended: Duration,
     phase: Phase,
     /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
@@ -303,6 +303,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let now = self.node.now();
         let overdue = now.duration_since(self.node.poll_timeout().unwrap_or(now));
         if overdue + suspended.saturating_sub(self.suspended) >= tolerance {
+            self.suspended = suspended;
             self.on_stall();
         }
         self.elect(|_, _| ())?;

@@ -93,10 +93,6 @@ impl Io for MockIo {
         self.inner.poll_sleep(cx, deadline)
     }
 
-    fn suspended(&self) -> Duration {
-        SUSPENDED.get()
-    }
-
     fn clock(&self) -> Option<Clock> {
         let control = Arc::clone(&self.control);
         let now = move || Instant::from_micros(control.now_micros.load(Ordering::Relaxed));

@@ -89,6 +89,7 @@ fn flapping_member_logs_the_cause() {
     assert_eq!(lines("this process was stalled for at least 600.0 s"), 1);
 }
 
+/// Only the clock reports the suspend, as with a custom `Io` that forwards an executor's clock.
 #[test]
 fn leader_does_not_lead_after_a_suspend_before_its_driver_has_run() {
     SUSPENDED.set(Duration::from_secs(3_600));
