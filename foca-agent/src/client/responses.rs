@@ -28,7 +28,7 @@ pub(crate) struct Query<'a> {
 pub(crate) struct QueryOutcome {
     total: usize,
     unresponsive: Vec<String>,
-    /// Members that have no handler for the query, or do not support queries.
+    /// Members that have no handler for the query.
     declined: Vec<String>,
     failed: Vec<String>,
 }
@@ -89,7 +89,7 @@ impl Query<'_> {
             outcome.total = response.total;
             let label = || sanitize(response.member.label());
             match response.code {
-                None if response.is_declined() || response.is_unsupported() => {
+                None if response.is_declined() => {
                     outcome.declined.push(label());
                 }
                 None => outcome.unresponsive.push(label()),

@@ -121,11 +121,6 @@ impl Response {
     pub(crate) fn is_declined(&self) -> bool {
         self.error.as_deref() == Some("unanswered")
     }
-
-    /// Returns whether the member is active, but does not support queries.
-    pub(crate) fn is_unsupported(&self) -> bool {
-        self.error.as_deref() == Some("takes_no_part")
-    }
 }
 
 /// One line of the response of `POST /v1/query` in a dry run.

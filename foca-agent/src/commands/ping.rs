@@ -35,9 +35,6 @@ pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
 
 fn describe(response: &Response, own: &Info) -> String {
     let time = response.seconds * 1_000.0;
-    if response.is_unsupported() {
-        return "active, not an agent, and does not support queries".to_owned();
-    }
     // An agent never declines or fails a status query.
     if response.is_declined() || response.code.is_some_and(|code| code != 0) {
         return format!("{time:.1} ms, not an agent");

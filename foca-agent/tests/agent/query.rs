@@ -267,9 +267,12 @@ fn ping_accepts_library_members_and_query_does_not() {
                     0
                 );
             }
-            let (code, text) = cli(&socket, "ping");
+            let (code, text) = cli(&socket, "ping declines fails");
             assert_eq!(code, 0, "{text}");
-            assert_eq!(text.matches("not an agent").count(), 3, "{text}");
+            assert_eq!(text.matches("not an agent").count(), 2, "{text}");
+            // Nothing shows that this agent reaches the third.
+            let (code, text) = cli(&socket, "ping");
+            assert!(code == 1 && text.contains("not support queries"), "{text}");
             let (code, json) = cli(&socket, "ping declines --json");
             assert!(
                 code == 0 && json.contains(r#""error":"unanswered""#),

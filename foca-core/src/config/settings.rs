@@ -119,7 +119,7 @@ pub struct Settings {
     /// - Announces, responses to joining or down members, and anti-entropy messages are dropped
     ///   while the budget is below `datagram_bytes_max` (`datagrams_withheld`).
     ///
-    /// If probes and acks alone use up the budget for 15 seconds, it is refilled once.
+    /// The budget is refilled whenever probes and acks alone have used it up for 15 seconds.
     #[doc(alias = "rate limit")]
     pub bytes_per_second_max: Option<NonZeroU32>,
     /// Enables extension protocols between members, such as `foca-meta`.
