@@ -64,3 +64,23 @@ impl Load {
         Duration::from_secs(round as u64) / self.settings.spread_bytes_per_second.get()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use foca_core::Config;
+
+    use super::*;
+    use crate::check::Selection;
+    use crate::check::runtime::plan::plan_with;
+
+    #[test]
+    fn response_limit_keeps_at_least_its_default_ratio() {
+        let ratio = |settings: &MetaSettings| {
+            settings.answers_bytes_per_second.get() / settings.spread_bytes_per_second.get()
+        };
+        let plan = plan_with(Config::fast(), 7_300_083, 7, &Selection::default());
+        let mut rng = Dice::new(plan.seed);
+        let ratios = (0..100).map(|_| ratio(&Load::draw(&mut rng, &plan).settings));
+        assert_eq!(ratios.min(), Some(ratio(&MetaSettings::default())));
+    }
+}
