@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 
 use crate::wire::join_handshake::JoinSignals;
+use crate::wire::probe_timer::ProbeTimer;
 use crate::{Broadcasts, Codec, Evidence, Foca, Identity, Instant, JoinSignal, RoundTrip};
 
 /// Joining through seeds. `foca-runtime` uses these methods to follow address aliases and to decide
@@ -19,6 +20,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
                 round_trip: None,
                 evidence: Evidence::default(),
                 has_reconciled: false,
+                probe_timer: ProbeTimer::default(),
             })
         });
     }

@@ -43,6 +43,22 @@ impl<T: Types> Machine<T> {
         self.report(|join| join.round_trip = Some((peer.addr().clone(), step)));
     }
 
+    /// Times the `Ping` of a probe as it is sent, and its `Ack` as it is received. Other `Ping`s
+    /// repeat their numbers, so their acks are ambiguous.
+    pub(crate) fn time_probe(&mut self, now: Instant, message: &Message<T::I>) {
+        let period = self.config.probe_period;
+        let probe = self.detector.probe.as_ref().map(|probe| probe.ping.number);
+        self.report(|join| {
+            if let Message::Ack { number } = *message {
+                join.evidence.probe_rtt = join.probe_timer.on_ack(now, number);
+            } else if let Message::Ping { number } = *message
+                && probe == Some(number)
+            {
+                join.probe_timer.on_ping(now, number, period);
+            }
+        });
+    }
+
     /// Records a fact for a caller that has enabled join signals.
     pub(crate) fn report(&mut self, record: impl FnOnce(&mut JoinSignals<T::I>)) {
         // The feature keeps this out of firmware.

@@ -1,5 +1,7 @@
 //! The facts that a datagram established, for callers that decide by them.
 
+use core::time::Duration;
+
 /// What an accepted datagram proved, reported by
 /// [`Foca::take_evidence`](crate::Foca::take_evidence).
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -13,4 +15,7 @@ pub struct Evidence {
     pub has_same_members: bool,
     /// Peers suspected this node, which has refuted that.
     pub was_suspected: bool,
+    /// The datagram acked a probe after this time, even if that was too late for the probe. Only
+    /// one probe is timed at once.
+    pub probe_rtt: Option<Duration>,
 }

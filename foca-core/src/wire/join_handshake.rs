@@ -1,5 +1,6 @@
 //! Signals of the join handshake that the core reports to its caller.
 
+use crate::wire::probe_timer::ProbeTimer;
 use crate::{Evidence, Identity, RoundTrip};
 
 /// A step of the join handshake, reported by
@@ -55,4 +56,5 @@ pub(crate) struct JoinSignals<I: Identity> {
     /// What the most recent datagram proved, until the caller takes it.
     pub(crate) evidence: Evidence,
     pub(crate) has_reconciled: bool,
+    pub(crate) probe_timer: ProbeTimer,
 }

@@ -11,4 +11,5 @@ pub(crate) mod join_handshake;
 pub(crate) mod local_identity;
 pub(crate) mod message;
 pub(crate) mod native;
+pub(crate) mod probe_timer;
 pub(crate) mod round_trip;

@@ -8,6 +8,7 @@ use crate::node::isolation::IsolationDetector;
 use crate::node::name_conflict::NameConflict;
 use crate::node::probe_failures::ProbeFailureLog;
 use crate::node::reject_log::RejectLog;
+use crate::node::slow_network::SlowNetwork;
 use crate::{Addressable, Endpoint};
 
 pub(crate) struct Diagnostics<I: Addressable> {
@@ -15,6 +16,7 @@ pub(crate) struct Diagnostics<I: Addressable> {
     pub(crate) probe_failures: ProbeFailureLog<I>,
     pub(super) rejects: RejectLog<Endpoint<I>>,
     pub(super) name_conflict: NameConflict<I>,
+    slow_network: SlowNetwork,
     /// Throttles the warning that peers suspected this node.
     suspicion_log: LogThrottle,
 }
@@ -26,12 +28,16 @@ impl<I: Addressable> Diagnostics<I> {
             probe_failures: ProbeFailureLog::new(),
             rejects: RejectLog::new(),
             name_conflict: NameConflict::new(now),
+            slow_network: SlowNetwork::default(),
             suspicion_log: LogThrottle::default(),
         }
     }
 
     pub(super) fn on_accepted(&mut self, now: Instant, config: &Config, evidence: Evidence) {
         self.isolation.on_received(now, config.probe_period);
+        if let Some(rtt) = evidence.probe_rtt {
+            self.slow_network.on_sample(now, rtt, config);
+        }
         if evidence.was_suspected && self.suspicion_log.admit(now) {
             tracing::warn!("other members suspected this one, because its acks were late or lost");
         }

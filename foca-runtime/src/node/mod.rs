@@ -11,6 +11,7 @@ pub(crate) mod probe_failures;
 mod reject_log;
 mod rollback;
 mod seeds;
+mod slow_network;
 
 use std::fmt;
 use std::time::SystemTime;

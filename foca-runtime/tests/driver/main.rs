@@ -32,6 +32,7 @@ mod seed_aliases;
 mod several_elections;
 mod shutdown;
 mod sim;
+mod slow_network;
 mod socket_errors;
 mod stalled_process;
 mod tcp;
