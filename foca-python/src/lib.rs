@@ -10,6 +10,7 @@ mod listener;
 mod log;
 mod member;
 mod messages;
+mod nearest;
 mod node;
 mod node_readiness;
 mod pollable;
@@ -45,6 +46,7 @@ mod _native {
         listener::Listener,
         log::Log,
         messages::{Events, PendingQuery, Queries, Query},
+        nearest::PendingOrder,
         node::Node,
         node_readiness::Ready,
         ring::Ring,

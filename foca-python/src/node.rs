@@ -36,6 +36,7 @@ use crate::listener::Listener;
 use crate::log::Log;
 use crate::member::{Meta, RawMember, has, raw_member};
 use crate::messages::{self, Events, PendingQuery, Queries, Text};
+use crate::nearest::PendingOrder;
 use crate::node_readiness::Ready;
 use crate::ring::Ring;
 
@@ -214,6 +215,21 @@ impl Node {
         let name = format!("{tags:?}");
         let ring = self.view()?.cached_ring(&name, |member| has(member, &tags));
         Ok(Ring(ring))
+    }
+
+    /// Starts sorting the members at `addrs` by distance.
+    fn nearest(&self, addrs: Vec<String>) -> PyResult<PendingOrder> {
+        let addrs = addrs.iter().map(|addr| arguments::addr("member", addr));
+        let addrs = addrs.collect::<PyResult<_>>()?;
+        PendingOrder::new(&self.handle, &self.lifecycle, self.view()?, addrs)
+    }
+
+    /// Returns the round-trip time to the member at `addr`, in seconds.
+    fn rtt(&self, addr: &str) -> PyResult<Option<f64>> {
+        let addr = arguments::addr("member", addr)?;
+        let view = self.view()?;
+        let rtt = view.get(&addr).and_then(|member| self.handle.rtt(member));
+        Ok(rtt.map(|rtt| rtt.as_secs_f64()))
     }
 
     fn election(&self, tags: Meta, quorum: usize) -> PyResult<Election> {

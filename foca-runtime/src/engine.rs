@@ -20,6 +20,7 @@ use crate::election::{ANTI_ENTROPY_PERIODS, Action, Context, MemberTable};
 use crate::node::Node;
 use crate::node::leave::{Stage, flush_deadline};
 use crate::notify::Wakers;
+use crate::rtt::RttTable;
 use crate::view::publisher::Publisher;
 
 /// The longest pause of its quorum that a candidate waits for. A leader on the minority side of a
@@ -31,6 +32,7 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     /// Created when a view is first requested. The trait object lets nodes without views use
     /// identities that are not `Sync`.
     observers: Option<Box<dyn BorrowMut<Observers<I>> + Send>>,
+    pub(crate) rtts: RttTable<I>,
     retention: Retention,
     stability: Stability,
     /// The total time that the machine had been suspended at the most recent stall.
@@ -69,6 +71,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     pub(crate) fn new(node: Node<I, C, B>, retention: Retention) -> Self {
         Self {
             stability: Stability::new(node.now(), node.identity().generation()),
+            rtts: RttTable::new(node.random_seed()),
             node,
             observers: None,
             retention,
@@ -86,6 +89,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// had expired; those of the view and the election are handled by [`update`](Self::update).
     pub(crate) fn handle_timeout(&mut self) -> bool {
         let now = self.node.now();
+        self.rtts.handle_timeout(&mut self.node);
         if self.node.poll_timeout().is_some_and(|due| due <= now) {
             self.node.handle_timeout(now);
             return true;
@@ -109,7 +113,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let election = self
             .election()
             .and_then(|election| election.poll_timeout(self.node.config().handover_delay));
-        [self.stop_by, view, election].into_iter().flatten().min()
+        [self.stop_by, view, election, self.rtts.poll_timeout()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Drains the node into the view, and the view into the election, and applies the election's
@@ -123,6 +130,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
                 self.stability.on_change(now);
             }
+            self.rtts.on_event(&event, node);
             self.member_events.push(event);
         }
         // Until all events are polled, a new generation can appear to have the metadata of the old
@@ -153,6 +161,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             if let Some(election) = &mut election {
                 election.on_response(now, query_id, response.as_ref().err());
             }
+            self.rtts
+                .on_response(now, query_id, response.as_ref().err());
             self.responses.push((query_id, response));
         }
         self.run_election();

@@ -26,6 +26,7 @@ mod notify;
 mod precompile;
 mod prometheus;
 pub mod protocol;
+mod rtt;
 mod start;
 mod start_error;
 pub mod tcp;

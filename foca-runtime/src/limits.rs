@@ -18,4 +18,5 @@ pub use crate::join::schedule::SEEDS_PER_ROUND_MAX;
 pub use crate::join::seed::PORT_DEFAULT;
 pub use crate::log_throttle::LOG_INTERVAL;
 pub use crate::node::probe_failures::PROBE_FAILURES_MAX;
+pub use crate::rtt::{RTT_ESTIMATES_MAX, RTT_PINGS_MAX};
 pub use crate::view::departed::{GONE_BYTES_MAX, GONE_MAX};

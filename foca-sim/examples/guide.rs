@@ -66,6 +66,13 @@ fn owner(view: &View, word: &str) -> Option<NodeId> {
     ring.owners(word, 2).first().map(|member| member.id)
 }
 
+async fn nearest_owner(node: &Handle, word: &str) -> Option<(NodeId, Duration)> {
+    let view = node.view();
+    let ring = view.cached_ring("counters", |member| member.tag("role") == "counter");
+    let nearest = *node.nearest(ring.owners(word, 2)).await.first()?;
+    Some((nearest.id, node.rtt(nearest)?))
+}
+
 async fn reset_hourly(node: &Handle) -> Result<()> {
     let mut election = node.election(|member| member.tag("role") == "counter");
     loop {
@@ -151,6 +158,7 @@ async fn main() -> Result<()> {
         for word in ["apple", "pear", "plum"].iter().cycle() {
             sleep(Duration::from_secs(1)).await;
             println!("{word}: {:?}", count(&client, word).await);
+            println!("nearest owner: {:?}", nearest_owner(&client, word).await);
         }
     });
     run(&node, TcpListener::bind("127.0.0.1:0").await?).await

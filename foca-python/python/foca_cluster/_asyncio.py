@@ -14,6 +14,7 @@ from ._messages import Event, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
+    Candidate,
     Plaintext,
     Profile,
     RunningNode,
@@ -219,6 +220,19 @@ class Node(RunningNode):
     # Deprecated aliases.
     ask = query
     questions = queries
+
+    async def nearest(self, members: Iterable[Candidate]) -> list[Candidate]:
+        """Return members, or addresses, sorted by their round-trip time from this node.
+
+        This node comes first. Members within about 10 % of each other are shuffled on each call,
+        to spread the load. Those without an ``rtt`` come last.
+
+        It waits only for members that it has not been asked about before, at most 1.5 probe
+        intervals. Estimates are renewed in the background, so call it for every request, as in
+        ``await node.nearest(ring.owners(key, 3))``.
+        """
+        listed, order = self._start_sorting(members)
+        return [listed[index] for index in await _next(order)]
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.

@@ -10,10 +10,11 @@ import sys
 import threading
 import weakref
 from contextlib import suppress
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, TypeVar
 
 from . import _native
 from ._members import Change, Member
+from ._messages import addr_of
 from ._ring import Ring
 from ._waiting import wait
 
@@ -30,6 +31,7 @@ LEFT_MESSAGE = "this member has left the cluster"
 Profile = Literal["lan", "fast", "wan", "local"]
 Plaintext = Literal["send", "accept"]
 Transport = Literal["udp", "tcp", "udp,tcp", "tcp,udp"]
+Candidate = TypeVar("Candidate", bound=Member | str)
 
 _log = logging.getLogger("foca_cluster")
 
@@ -203,6 +205,14 @@ class RunningNode:
         """
         return Ring(self._native.ring(checked_meta(tags)))
 
+    def rtt(self, member: Member | str) -> float | None:
+        """Return the estimated round-trip time to a member in seconds, without waiting.
+
+        It is zero for this node. The first call starts a measurement. The result is ``None`` until
+        that has a sample, and while the member is suspected or does not respond.
+        """
+        return self._native.rtt(addr_of(member))
+
     def leading(self, /, **tags: str) -> int | None:
         """Return the fencing token if this node leads the members with these tags, else ``None``.
 
@@ -287,6 +297,16 @@ class RunningNode:
     def __repr__(self) -> str:
         """Return the address for debugging."""
         return f"<foca_cluster node {self.addr}>"
+
+    def _start_sorting(
+        self, members: Iterable[Candidate]
+    ) -> tuple[list[Candidate], _native.PendingOrder]:
+        """Return the candidates of ``nearest`` as a list, and their pending order."""
+        listed = list(members)
+        if isinstance(members, str) or not all(isinstance(item, Member | str) for item in listed):
+            msg = f"members must be a list of members or addresses, not {members!r}"
+            raise TypeError(msg)
+        return listed, self._native.nearest([addr_of(member) for member in listed])
 
     def _members_if_at_least(self, count: int) -> tuple[Member, ...]:
         """Return the members if at least ``count`` are active, including this node, else ``()``."""

@@ -18,6 +18,7 @@ from ._messages import Event, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
+    Candidate,
     Plaintext,
     Profile,
     RunningNode,
@@ -176,6 +177,14 @@ class Node(RunningNode):
     # Deprecated aliases.
     ask = query
     questions = queries
+
+    def nearest(self, members: Iterable[Candidate]) -> list[Candidate]:
+        """Return members, or addresses, sorted by their round-trip time from this node.
+
+        ``foca_cluster.Node.nearest`` has the details.
+        """
+        listed, order = self._start_sorting(members)
+        return [listed[index] for index in wait(order)]
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.

@@ -30,6 +30,8 @@ pub(crate) struct Shared<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) user_events: Arc<Watched<EventLog<I>>>,
     /// Wakes the streams of incoming queries. The flag is `true` once the driver has stopped.
     pub(crate) queries: Arc<Watched<bool>>,
+    /// Wakes the tasks that wait for round-trip measurements.
+    pub(crate) measurements: Arc<Watched<()>>,
     /// Whether the leave notice has been fully sent, or the driver has stopped.
     pub(crate) leave_done: Arc<Watched<bool>>,
 }
@@ -72,6 +74,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             events: EventQueue::new(events_max),
             user_events: EventLog::new(),
             queries: Watched::new(false),
+            measurements: Watched::new(()),
             leave_done: Watched::new(false),
         })
     }
@@ -132,8 +135,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     /// there.
     pub(crate) fn deliver(&self, mut state: Guard<'_, I, C, B>, view_subscribers: Wakers) {
         let has_query = state.engine.node.meta().is_some_and(Meta::has_query);
+        let has_measured = state.engine.rtts.take_must_wake();
         // Most rounds only answer a probe.
-        if view_subscribers.is_empty() && !has_query && !state.engine.has_output() {
+        if view_subscribers.is_empty() && !has_query && !has_measured && !state.engine.has_output()
+        {
             return;
         }
         let member_events = take(&mut state.engine.member_events);
@@ -146,6 +151,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         completed.deliver();
         if has_query {
             self.queries.change(|_| ());
+        }
+        if has_measured {
+            self.measurements.change(|()| ());
         }
         if !user_events.is_empty() {
             let events = user_events.into_iter();
@@ -198,6 +206,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let unanswered = self.lock().pending_queries.fail_all();
         unanswered.deliver();
         self.queries.change(|has_ended| *has_ended = true);
+        self.measurements.change(|()| ());
         self.events.change(EventQueue::end);
         self.user_events.change(EventLog::end);
         self.leave_done.change(|is_over| *is_over = true);

@@ -62,6 +62,10 @@ foca_core::counters! {
         pub pending_timeouts: u64,
         /// Rings evicted from the cache, which holds 16 with a name and 16 without.
         pub rings_evicted: u64,
+        /// Times that a member's round trip was not measured because of `RTT_ESTIMATES_MAX`.
+        pub rtt_estimates_refused: u64,
+        /// Times that round-trip measurements had to wait because of `RTT_PINGS_MAX`.
+        pub rtt_pings_delayed: u64,
     }
 }
 

@@ -95,6 +95,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
                 .engine
                 .election()
                 .map_or(0, |election| election.changes_forgotten()),
+            rtt_estimates_refused: state.engine.rtts.refused,
+            rtt_pings_delayed: state.engine.rtts.delayed,
             ..state.stats
         };
         if let Some(publisher) = state.engine.publisher() {

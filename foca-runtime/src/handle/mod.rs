@@ -10,6 +10,8 @@ pub(crate) mod query;
 pub(crate) mod leader;
 pub(crate) mod leave;
 
+mod nearest;
+
 mod health;
 mod metrics;
 mod reconfigure;
@@ -31,8 +33,8 @@ use crate::{Addressable, NodeId};
 /// Most applications need only the first five groups of methods: [members](#members),
 /// [tags and user events](#tags-metadata-and-user-events), [queries](#queries),
 /// [leader election](#leader-election) and [leaving](#leaving).
-/// [Diagnostics](#health-and-diagnostics), [metrics](#metrics), [reconfiguration](#reconfiguration)
-/// and [low-level calls](#low-level-protocol-access) follow.
+/// [Distance](#distance), [diagnostics](#health-and-diagnostics), [metrics](#metrics),
+/// [reconfiguration](#reconfiguration) and [low-level calls](#low-level-protocol-access) follow.
 ///
 /// # Blocking
 ///

@@ -14,7 +14,7 @@ pub(super) struct Extension<I: Addressable> {
     /// `None` until metadata, user events or queries are used.
     pub(super) meta: Option<Box<Meta<I>>>,
     settings: MetaSettings,
-    random_seed: u64,
+    pub(super) random_seed: u64,
     own: LocalMetadata,
     /// Whether `own` has a name. It is cached, because the next deadline depends on it.
     pub(super) has_name: bool,

@@ -441,6 +441,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.now
     }
 
+    pub(crate) const fn random_seed(&self) -> u64 {
+        self.extension.random_seed
+    }
+
     pub(crate) const fn core(&self) -> &Foca<I, C, B> {
         &self.foca
     }

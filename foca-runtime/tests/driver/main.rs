@@ -21,6 +21,7 @@ mod log;
 mod metadata;
 mod mock_io;
 mod mtu;
+mod nearest;
 mod newcomers;
 mod os_errors;
 mod prometheus;
