@@ -60,6 +60,7 @@ class Agent:
         self.executable = executable
         self.log = (log_dir / f"{number}.log").open("ab+", buffering=0)
         self.port = FIRST_PORT + number
+        self.bind_host = self.host = "127.0.0.1"
         self.flags = flags
         self.seeds = SEEDS
         self.firewall: Firewall | None = None
@@ -67,7 +68,8 @@ class Agent:
 
     def start(self) -> None:
         bind_port = self.port + (FIREWALL_PORT_OFFSET if self.firewall else 0)
-        command = [self.executable, "run", f"127.0.0.1:{bind_port}", "-i", f"127.0.0.1:{self.port}"]
+        command = [self.executable, "run", f"{self.bind_host}:{bind_port}"]
+        command += ["-i", f"{self.host}:{self.port}"]
         command += [f"--announce={seed}" for seed in self.seeds] + self.flags
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=self.log)
 

@@ -536,8 +536,8 @@ def stop(*_: object) -> None:
     raise SystemExit("interrupted")
 
 
-def main() -> None:
-    args = parse_args()
+def enter_namespace() -> None:
+    """Restart this script in a new network namespace, and make signals end its processes."""
     if IN_NAMESPACE not in os.environ:
         command = ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv]
         os.execvpe("unshare", command, {**os.environ, IN_NAMESPACE: "1"})
@@ -545,6 +545,10 @@ def main() -> None:
     for number in STOP_SIGNALS:
         signal.signal(number, stop)
 
+
+def main() -> None:
+    args = parse_args()
+    enter_namespace()
     rows: dict[tuple[str, str], list[float]] = {}
     try:
         for name in args.only:

@@ -97,7 +97,8 @@ class SerfAgent(Agent):
     def start(self) -> None:
         # Serf reports a quick restart only if a tag has changed.
         self.starts += 1
-        command = [self.executable, "agent", f"-bind=127.0.0.1:{self.port}", self.rpc]
+        command = [self.executable, "agent", f"-bind={self.bind_host}:{self.port}", self.rpc]
+        command += [f"-advertise={self.host}:{self.port}"]
         command += [f"-node={name(self.number)}", f"-tag=start={self.starts}"]
         command += [f"-tag={tag}" for tag in tags(self.number)]
         peers = [seed for seed in self.seeds if not seed.endswith(f":{self.port}")]

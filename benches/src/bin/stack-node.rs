@@ -1,7 +1,7 @@
 //! The Rust half of `stack.py`, which starts this program inside its network namespace.
 
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::{SocketAddr, SocketAddrV4};
 #[cfg(target_os = "linux")]
 use std::time::Duration;
 
@@ -23,6 +23,12 @@ enum Command {
     },
     /// Join an election, and write to a store while leading
     Candidate(Box<stack::Candidate>),
+    /// Join a cluster, and print the round-trip time to each peer
+    Nearest {
+        addr: SocketAddr,
+        advertised: SocketAddr,
+        seed: SocketAddr,
+    },
     /// Join the load generator, print the seconds per ring lookup, then keep a ring current
     Ring { members: usize, addr: SocketAddrV4 },
 }
@@ -41,6 +47,11 @@ fn main() -> io::Result<()> {
             downtime_ms,
         } => stack::generate_load(members, peer, Duration::from_millis(downtime_ms)),
         Command::Candidate(candidate) => candidate.run(),
+        Command::Nearest {
+            addr,
+            advertised,
+            seed,
+        } => stack::print_distances(addr, advertised, seed),
         Command::Ring { members, addr } => stack::keep_ring(members, addr.into()),
     }
 }

@@ -4,6 +4,7 @@ mod candidate;
 mod cold_start;
 #[cfg(target_os = "linux")]
 mod load;
+mod nearest;
 mod ring;
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -14,6 +15,7 @@ pub use candidate::Candidate;
 pub use cold_start::cold_start;
 #[cfg(target_os = "linux")]
 pub use load::generate_load;
+pub use nearest::print_distances;
 pub use ring::keep_ring;
 
 /// The IP address and port of the load generator's first member, which `stack.py` uses as a seed.

@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+"""Measure twelve foca agents and twelve serf agents in three regions, and print a Markdown table.
+
+    cargo build --release -p foca-agent
+    cargo build --release -p benches --bin stack-node
+    benches/regions.py
+
+It needs Linux and /dev/net/tun, moves itself into a new network namespace, and takes five minutes.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import fcntl
+import heapq
+import multiprocessing
+import os
+import pathlib
+import random
+import re
+import select
+import shutil
+import socket
+import statistics
+import struct
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+
+from crashes import FIRST_PORT, ROOT, SEEDS, detect_crash, start_cluster, wait_until
+from stack import enter_namespace, format_value
+from stack_agents import FocaAgent, SerfAgent, name
+
+AGENTS = 12
+# Round trips in seconds. The region of a process is its port modulo three.
+ROUND_TRIPS = [[0.001, 0.070, 0.150], [0.070, 0.001, 0.250], [0.150, 0.250, 0.001]]
+# Processes bind the first address and advertise the second, which is routed to the relay.
+NEAR_HOST, FAR_HOST = "10.1.0.1", "10.1.0.2"
+FAR_SEEDS = [seed.replace("127.0.0.1", FAR_HOST) for seed in SEEDS]
+# A relay that sends a packet this much too late shows that the machine is busy.
+LATE_SECONDS = 0.003
+# From linux/if_tun.h.
+TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
+IP_HEADER_BYTES, ICMP_HEADER_BYTES = 20, 8
+
+Cluster = list[FocaAgent] | list[SerfAgent]
+Samples = Iterator[tuple[str, float]]
+
+
+def round_trip(port: int, other: int) -> float:
+    return ROUND_TRIPS[port % 3][other % 3]
+
+
+def reflect(packet: bytes) -> tuple[bytes, float]:
+    """Swap the addresses of an IPv4 packet, which keeps its checksums, and return its delay."""
+    header = packet[:12] + packet[16:20] + packet[12:16]
+    payload = packet[IP_HEADER_BYTES:]
+    if packet[9] == socket.IPPROTO_ICMP:
+        quoted, delay = reflect(payload[ICMP_HEADER_BYTES:])
+        return header + payload[:ICMP_HEADER_BYTES] + quoted, delay
+    return header + payload, round_trip(*struct.unpack_from("!HH", payload)) / 2
+
+
+class Relay(multiprocessing.get_context("fork").Process):
+    """A process that returns each packet for FAR_HOST after the delay between its two ports."""
+
+    def __init__(self) -> None:
+        super().__init__(daemon=True)
+        self.packets = multiprocessing.RawValue("q")
+        self.late = multiprocessing.RawValue("q")
+        self.tun = os.open("/dev/net/tun", os.O_RDWR)
+        fcntl.ioctl(self.tun, TUNSETIFF, struct.pack("16sH", b"regions", IFF_TUN | IFF_NO_PI))
+        subprocess.run(["ip", "addr", "add", f"{NEAR_HOST}/30", "dev", "regions"], check=True)
+        subprocess.run(["ip", "link", "set", "regions", "up"], check=True)
+
+    def run(self) -> None:
+        queue: list[tuple[float, bytes]] = []
+        while True:
+            timeout = max(queue[0][0] - time.monotonic(), 0) if queue else None
+            if select.select([self.tun], [], [], timeout)[0]:
+                packet = os.read(self.tun, 65536)
+                if packet[16:20] == socket.inet_aton(FAR_HOST):
+                    packet, delay = reflect(packet)
+                    heapq.heappush(queue, (time.monotonic() + delay, packet))
+            while queue and queue[0][0] <= time.monotonic():
+                due, packet = heapq.heappop(queue)
+                os.write(self.tun, packet)
+                self.packets.value += 1
+                self.late.value += time.monotonic() > due + LATE_SECONDS
+
+
+@contextlib.contextmanager
+def cluster(kind: type[FocaAgent | SerfAgent], executable: str) -> Iterator[Cluster]:
+    with tempfile.TemporaryDirectory() as path:
+        agents = [kind(executable, pathlib.Path(path), number, []) for number in range(AGENTS)]
+        for agent in agents:
+            agent.bind_host, agent.host, agent.seeds = NEAR_HOST, FAR_HOST, FAR_SEEDS
+        try:
+            start_cluster(agents)
+            yield agents
+        finally:
+            for agent in agents:
+                agent.kill()
+
+
+def foca_estimates(args: argparse.Namespace) -> Iterator[tuple[int, int, float]]:
+    """Yield the estimates of an application in each region, after its first call of `nearest`."""
+    for port in range(FIRST_PORT + AGENTS, FIRST_PORT + AGENTS + 3):
+        command = [args.node, "nearest", f"{NEAR_HOST}:{port}", f"{FAR_HOST}:{port}", FAR_SEEDS[0]]
+        for line in subprocess.check_output(command, text=True).splitlines():
+            peer, seconds = line.split()
+            yield port, int(peer), float(seconds)
+
+
+def serf_estimates(agents: list[SerfAgent]) -> Iterator[tuple[int, int, float]]:
+    """Yield the estimates of an agent in each region, after a minute."""
+    time.sleep(60)
+    for agent in agents[:3]:
+        for peer in agents:
+            if peer is not agent:
+                command = [agent.executable, "rtt", agent.rpc, name(peer.number)]
+                output = subprocess.check_output(command, text=True)
+                yield agent.port, peer.port, float(re.search(r"([\d.]+) ms", output)[1]) / 1000
+
+
+def time_tag_change(agents: Cluster, writer: FocaAgent | SerfAgent) -> float:
+    peers = [agent for agent in agents if agent is not writer]
+    start = time.time()
+    writer.set_tag(f"changed={start}")
+    # Polling sooner would take the CPU from the agents.
+    time.sleep(1)
+    wait_until(lambda: all(peer.saw_tags(writer, start) for peer in peers))
+    return max(peer.saw_tags(writer, start) for peer in peers) - start
+
+
+def measure(args: argparse.Namespace, agents: Cluster) -> Samples:
+    is_serf = isinstance(agents[0], SerfAgent)
+    for port, peer, seconds in serf_estimates(agents) if is_serf else foca_estimates(args):
+        yield "error of a round-trip estimate, ms", abs(seconds - round_trip(port, peer)) * 1000
+    for writer in agents:
+        # A random delay, so that trials do not start in step with the agents' timers.
+        time.sleep(random.uniform(2, 3))
+        yield "a tag change is known to all, s", time_tag_change(agents, writer)
+    for victim in agents[-6:]:
+        time.sleep(random.uniform(3, 4))
+        yield "`kill -9` is known to all, s", detect_crash(agents, [victim])["all"]
+
+
+def parse_args() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--agent", default=ROOT / "target/release/foca-agent", help="agent binary")
+    parser.add_argument("--node", default=ROOT / "target/release/stack-node", help="stack-node")
+    parser.add_argument("--serf", default="serf", help="serf binary")
+    args = parser.parse_args()
+    for program in [args.agent, args.node, args.serf]:
+        if not shutil.which(program):
+            parser.error(f"cannot find {program}")
+    return args
+
+
+def main() -> None:
+    args = parse_args()
+    enter_namespace()
+    relay = Relay()
+    relay.start()
+    rows: dict[str, dict[type, list[float]]] = {}
+    try:
+        for kind, executable in [(FocaAgent, args.agent), (SerfAgent, args.serf)]:
+            with cluster(kind, executable) as agents:
+                for label, value in measure(args, agents):
+                    rows.setdefault(label, {}).setdefault(kind, []).append(value)
+    finally:
+        relay.kill()
+    print("| median (worst) | ours | serf |\n|---|---:|---:|")
+    for label, columns in rows.items():
+        cells = [
+            f"{format_value(statistics.median(values))} ({format_value(max(values))})"
+            for values in columns.values()
+        ]
+        print(f"| {label} | {' | '.join(cells)} |")
+    print(f"\n{relay.late.value / relay.packets.value:.1%} of packets were delayed too long.")
+
+
+if __name__ == "__main__":
+    main()
