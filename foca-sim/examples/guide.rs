@@ -66,11 +66,11 @@ fn owner(view: &View, word: &str) -> Option<NodeId> {
     ring.owners(word, 2).first().map(|member| member.id)
 }
 
-async fn nearest_owner(node: &Handle, word: &str) -> Option<(NodeId, Duration)> {
+async fn nearest_owner(node: &Handle, word: &str) -> Option<(NodeId, Option<Duration>)> {
     let view = node.view();
     let ring = view.cached_ring("counters", |member| member.tag("role") == "counter");
     let nearest = *node.nearest(ring.owners(word, 2)).await.first()?;
-    Some((nearest.id, node.rtt(nearest)?))
+    Some((nearest.id, node.rtt(nearest)))
 }
 
 async fn reset_hourly(node: &Handle) -> Result<()> {

@@ -227,7 +227,7 @@ class Node(RunningNode):
         This node comes first. Members within about 10 % of each other are shuffled on each call,
         to spread the load. Those without an ``rtt`` come last.
 
-        It waits only for members that it has not been asked about before, at most 1.5 probe
+        It waits only while a process is measured for the first time, at most 1.5 probe
         intervals. Estimates are renewed in the background, so call it for every request, as in
         ``await node.nearest(ring.owners(key, 3))``.
         """

@@ -22,9 +22,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// This node comes first. Members within about 10 % of each other are shuffled on each call, to
     /// spread the load. Those without an [`rtt`](Self::rtt) come last, in their given order.
     ///
-    /// It waits only for members that it has not been asked about before, and at most one and a half
-    /// probe periods. That suffices for about 100 members; further ones are measured in the
-    /// background. Later calls return at once, so call it for every request. Cancel safe.
+    /// It waits only while a process is measured for the first time, and at most one and a half
+    /// probe periods. With `lan` that suffices for about 100 members; further ones are measured in
+    /// the background. Otherwise it returns at once, so call it for every request. Cancel safe.
     ///
     /// ```
     /// use foca_runtime::{Handle, Ring};

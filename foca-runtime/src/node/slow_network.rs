@@ -47,9 +47,9 @@ impl SlowNetwork {
 fn remedy(rtt: Duration) -> &'static str {
     let fits = |preset: Config| rtt + rtt / 4 <= preset.probe_rtt;
     if fits(Config::lan()) {
-        "the preset `lan` (the agent's --profile lan)"
+        "the preset `lan` (the agent's --profile lan) with its own probe period"
     } else if fits(Config::wan()) {
-        "the preset `wan` (the agent's --profile wan)"
+        "the preset `wan` (the agent's --profile wan) with its own probe period"
     } else {
         "the preset `wan` with a longer probe period (the agent's --probe-interval)"
     }

@@ -86,8 +86,8 @@ impl<I: Addressable> RttTable<I> {
         self.get(id).is_none() && active_state(id, node).is_some()
     }
 
-    /// Starts the first measurement of a peer, if it [`is_new`](Self::is_new). Callers wait for it
-    /// long enough for a failed ping to be repeated.
+    /// Starts the first measurement of a peer, if it [`is_new`](Self::is_new). With `lan` and
+    /// `wan`, callers wait long enough for a failed ping to be repeated.
     pub(crate) fn add<C: Codec<I>, B: Broadcasts<I>>(&mut self, id: &I, node: &Node<I, C, B>) {
         if !self.is_new(id, node) {
             return;
