@@ -246,7 +246,7 @@ fn range_encoding_is_canonical() {
     for (range, bytes) in [
         (Range::ALL, &[0, 0][..]),
         (Range::ALL.part(255, 256), &[8, 0xFF, 1]),
-        (Range::ALL.part(1, 1 << 32), &[32, 1]),
+        (Range { first: 1, last: 1 }, &[32, 1]),
     ] {
         let expected: [Entry<'_, SocketAddr>; 1] = [Entry::Whole(range)];
         assert_eq!(read(bytes), Some(std::format!("{expected:?}")));
