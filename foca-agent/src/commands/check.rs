@@ -8,7 +8,6 @@ use foca_runtime_tokio::io::Instant;
 use foca_runtime_tokio::protocol::Node;
 use tracing::warn;
 
-use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::daemon::address::is_assigned;
 use crate::daemon::bind::Addresses;
@@ -20,6 +19,7 @@ use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
 use crate::tags::parse as tags;
 use crate::util::stdout::put;
+use crate::{Failure, srv};
 
 /// Placeholder for the advertised address, used if the real one cannot be detected yet.
 const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
@@ -29,6 +29,7 @@ const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 
 pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(&options.run).map_err(locate)?;
+    srv::require_config(&options.run.announce).map_err(locate)?;
     let bind = addresses.bind_addr();
     warn_if_not_local(bind);
     if let Some(text) = &options.http {

@@ -40,9 +40,14 @@ impl Client {
             let problem = format!("SRV lookups need the name servers in {RESOLV_CONF}: {error}");
             io::Error::new(error.kind(), problem)
         })?;
+        Ok(Self::from_config(&text))
+    }
+
+    /// Returns a client for this content of `resolv.conf`.
+    pub(super) fn from_config(text: &[u8]) -> Self {
         // The system resolver also ignores lines that it does not understand.
-        let (config, _) = resolv_conf::Config::parse_with_errors(&text);
-        Ok(Self(config))
+        let (config, _) = resolv_conf::Config::parse_with_errors(text);
+        Self(config)
     }
 
     /// Looks up `name` with each search domain in turn, and returns the SRV records of the first

@@ -5,6 +5,7 @@ mod client;
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -41,12 +42,50 @@ pub(crate) fn check(argument: &'static str, seed: &str) -> Result<(), Failure> {
         });
     }
     // An empty list of servers is not fatal, because DHCP may still fill it.
-    Client::from_system()
-        .map(drop)
-        .map_err(|error| Failure::Seed {
-            seed: seed.to_owned(),
-            problem: error.to_string(),
-        })
+    match Client::from_system() {
+        Err(error) if !may_appear_later(&error) => Err(unresolvable(seed, &error)),
+        _ => Ok(()),
+    }
+}
+
+/// Fails if one of `seeds` is an SRV name and the system's resolver configuration is missing, which
+/// [`check`] tolerates.
+pub(crate) fn require_config(seeds: &[String]) -> Result<(), Failure> {
+    if let Some(seed) = seeds.iter().find(|seed| seed.starts_with(PREFIX)) {
+        Client::from_system().map_err(|error| unresolvable(seed, &error))?;
+    }
+    Ok(())
+}
+
+fn unresolvable(seed: &str, error: &io::Error) -> Failure {
+    Failure::Seed {
+        seed: seed.to_owned(),
+        problem: error.to_string(),
+    }
+}
+
+/// Returns whether `error` means that a resolver manager may not have written `resolv.conf` yet.
+/// Windows never has that file.
+fn may_appear_later(error: &io::Error) -> bool {
+    cfg!(unix) && error.kind() == ErrorKind::NotFound
+}
+
+/// Returns a client for the system's current configuration. Like the system resolver, it treats a
+/// missing file as empty. It warns once each time that the file goes missing.
+fn current_client() -> io::Result<Client> {
+    static IS_MISSING: AtomicBool = AtomicBool::new(false);
+    match Client::from_system() {
+        Err(error) if may_appear_later(&error) => {
+            if !IS_MISSING.swap(true, Ordering::Relaxed) {
+                warn!("{error}; using the name server on this host until the file exists");
+            }
+            Ok(Client::from_config(b""))
+        }
+        result => {
+            IS_MISSING.store(false, Ordering::Relaxed);
+            result
+        }
+    }
 }
 
 fn is_valid_name(name: &str) -> bool {
@@ -62,7 +101,7 @@ pub(crate) fn resolve(seed: &str, local: SocketAddr) -> io::Result<Vec<SocketAdd
     let Some(name) = seed.strip_prefix(PREFIX) else {
         return Ok(seed.to_socket_addrs()?.collect());
     };
-    let mut records = Client::from_system()?.lookup(name)?;
+    let mut records = current_client()?.lookup(name)?;
     for record in &mut records {
         // An address of the other family must not prevent a lookup of the target.
         record.ips.retain(|ip| ip.is_ipv4() == local.is_ipv4());

@@ -327,11 +327,40 @@ fn lookup_errors_name_their_cause() {
     for name in ["", "a..b", "_gossip._udp.example.test:7946"] {
         assert_eq!(outcome(&format!("-a dnssrv+{name}")).0, Some(3), "{name}");
     }
-    // As on Windows, which has no such file.
-    run("mount -t tmpfs tmpfs /etc");
+    // Unlike a missing file, an unreadable one needs an operator.
+    run("mount -t tmpfs tmpfs /etc && mkdir /etc/resolv.conf");
     for line in [format!("{line} --check"), line] {
         let (code, error) = outcome(&line);
         let is_clear = error.contains("need the name servers in /etc/resolv.conf");
         assert!(code == Some(5) && is_clear, "{error}");
     }
+}
+
+#[test]
+fn resolv_conf_can_appear_late() {
+    if !is_isolated("srv::resolv_conf_can_appear_late") {
+        return;
+    }
+    let directory = directory("srv-late-config");
+    run("ip addr add 10.1.0.5/32 dev lo && mount -t tmpfs tmpfs /etc");
+    run("echo 10.1.0.5 seed.test >/etc/hosts && echo hosts: files >/etc/nsswitch.conf");
+    // As before a resolver manager has run.
+    run("ln -s managed.conf /etc/resolv.conf");
+    serve_udp("127.0.0.2", |query| {
+        vec![encode(&respond(query, &[("seed.test", 8000)]))]
+    });
+    let missing = "need the name servers in /etc/resolv.conf";
+    let line = format!("10.1.0.5 -a dnssrv+{SERVICE}");
+    let (code, error) = outcome(&format!("{line} --check"));
+    assert!(code == Some(5) && error.contains(missing), "{error}");
+
+    let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
+    let joiner = Agent::spawn(agent(&line), directory.join("joiner"));
+    // An empty configuration selects the local name server, which is not running.
+    wait_for_text(|| joiner.log(), "will retry: name server");
+    fs::write("/etc/managed.conf", "nameserver 127.0.0.2\n").expect("a file");
+    joiner.wait_for_file(&[seed.addr, joiner.addr]);
+    let log = joiner.log();
+    let is_warning = |line: &&String| line.contains("WARN") && line.contains(missing);
+    assert_eq!(log.iter().filter(is_warning).count(), 1, "{log:#?}");
 }
