@@ -24,6 +24,7 @@ spec:
   template:
     metadata: {labels: {app: foca-node}}
     spec:
+      nodeSelector: {kubernetes.io/os: linux}
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

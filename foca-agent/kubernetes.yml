@@ -28,6 +28,7 @@ spec:
   template:
     metadata: {labels: {app: foca}}
     spec:
+      nodeSelector: {kubernetes.io/os: linux}
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

@@ -123,6 +123,7 @@ fn check(manifest: &Manifest) {
     assert_eq!(manifest.service["spec"]["publishNotReadyAddresses"], true);
     let readiness = &manifest.container()["readinessProbe"]["httpGet"];
     assert_eq!(readiness["path"], "/readyz?strict");
+    assert_eq!(manifest.pod()["nodeSelector"]["kubernetes.io/os"], "linux");
     assert_eq!(manifest.pod()["securityContext"]["runAsNonRoot"], true);
     assert_eq!(
         manifest.container()["securityContext"]["readOnlyRootFilesystem"],
