@@ -42,7 +42,13 @@ impl Iterator for Draw {
     fn next(&mut self) -> Option<usize> {
         self.left = self.left.checked_sub(1)?;
         let index = self.index;
-        self.index = (index + self.stride) % self.len;
+        // `index + stride` could overflow a 32-bit `usize`.
+        let wrap_at = self.len - self.stride;
+        self.index = if index < wrap_at {
+            index + self.stride
+        } else {
+            index - wrap_at
+        };
         Some(index)
     }
 }
