@@ -35,7 +35,7 @@ use crate::serde_format::{Format, codec, expect};
 ///   them zero in identities.
 /// - Claimed lengths are never trusted, whatever limit the configuration has. Strings are sliced
 ///   from the input before they are copied, and a sequence cannot claim more elements than the
-///   input has bytes.
+///   input has bytes. On a 32-bit processor, bincode ignores the upper half of a 64-bit length.
 /// - Rejecting an input may allocate bincode's short error message.
 /// - The nesting depth of a recursive type is not limited. Do not use one in an identity.
 ///

@@ -146,12 +146,14 @@ where
     T: Clone + Eq + Default + std::fmt::Debug + Serialize + DeserializeOwned,
 {
     for claim in CLAIMS {
+        // Bincode truncates a length to `usize`, so what remains must exceed the input too.
+        let bincode_claim = usize::try_from(claim).map_or(claim | (1 << 31), |_| claim);
         for (codec, mut bytes) in [
             (
                 &PostcardCodec as &dyn Codec<Claiming<T>>,
                 postcard_length(claim),
             ),
-            (&BincodeCodec::default(), bincode_length(claim)),
+            (&BincodeCodec::default(), bincode_length(bincode_claim)),
         ] {
             bytes.extend([1; REST_BYTES]);
             let allocated = assert_rejected(codec, &bytes);
