@@ -59,7 +59,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/run benchmarks report deb package
+      - run: .ci/run benchmarks report package
 
   release:
     if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
@@ -68,9 +68,12 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          - { os: ubuntu-latest, target: x86_64-unknown-linux-gnu, wheel: true }
+          - { os: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu, wheel: true }
+          - { os: ubuntu-latest, target: armv7-unknown-linux-gnueabihf }
           - { os: ubuntu-latest, target: x86_64-unknown-linux-musl }
           - { os: ubuntu-24.04-arm, target: aarch64-unknown-linux-musl }
-          - { os: macos-latest, target: aarch64-apple-darwin }
+          - { os: macos-latest, target: aarch64-apple-darwin, wheel: true }
           - { os: windows-latest, target: x86_64-pc-windows-msvc }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
@@ -78,18 +81,13 @@ jobs:
       TARGET: ${{ matrix.target }}
     steps:
       - uses: actions/checkout@v4
-      - name: Build the agent
-        env:
-          # The default for musl. macOS has no static C library.
-          CARGO_TARGET_X86_64_PC_WINDOWS_MSVC_RUSTFLAGS: -C target-feature=+crt-static
-        run: |
-          rustup target add "$TARGET"
-          cargo install --locked --path foca-agent --target "$TARGET" --root agent
-          agent/bin/foca-agent demo --plain
-          [ "$RUNNER_OS" != Linux ] || cargo install --locked cargo-deb
-          ci/package agent/bin/foca-agent* dist "$TARGET"
+      - run: ci/dist "$TARGET" dist
+      - name: Run the demo
+        # `run-release` runs the files for Linux.
+        if: runner.os != 'Linux'
+        run: target/"$TARGET"/release/foca-agent demo --plain
       - name: Build the wheel
-        if: runner.os != 'Windows'
+        if: matrix.wheel
         uses: PyO3/maturin-action@v1
         with:
           args: --release --locked --manifest-path foca-python/Cargo.toml --out dist
@@ -99,3 +97,30 @@ jobs:
           name: ${{ matrix.target }}
           path: dist
           if-no-files-found: error
+
+  sdist:
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - run: ci/sdist dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: sdist
+          path: dist
+          if-no-files-found: error
+
+  run-release:
+    needs: release
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: "*-linux-*"
+          merge-multiple: true
+          path: dist
+      - run: sudo apt-get update && sudo apt-get install -y qemu-user libc6-arm64-cross libc6-armhf-cross
+      - run: sudo ci/check-dist dist

@@ -343,7 +343,6 @@ fn resolv_conf_can_appear_late() {
     }
     let directory = directory("srv-late-config");
     run("ip addr add 10.1.0.5/32 dev lo && mount -t tmpfs tmpfs /etc");
-    run("echo 10.1.0.5 seed.test >/etc/hosts && echo hosts: files >/etc/nsswitch.conf");
     // As before a resolver manager has run.
     run("ln -s managed.conf /etc/resolv.conf");
     serve_udp("127.0.0.2", |query| {
