@@ -217,7 +217,7 @@ mod tests {
         let verified = Peer::unsolicited(SocketAddr::from(([10, 0, 0, 1], 7946)));
         let unverified = Peer {
             room: 100,
-            ..verified.clone()
+            ..verified
         };
         let mut receive = |from, payload| {
             let query = Query {
