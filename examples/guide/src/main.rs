@@ -4,8 +4,8 @@
 //! Run it in two terminals:
 //!
 //! ```sh
-//! cargo run -p foca-sim --example guide -- a 127.0.0.1:7000
-//! cargo run -p foca-sim --example guide -- b 127.0.0.1:7001 127.0.0.1:7000
+//! cargo run -p guide -- a 127.0.0.1:7000
+//! cargo run -p guide -- b 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 
 use std::collections::HashMap;
@@ -204,14 +204,22 @@ mod tests {
 
     use super::*;
 
+    const PAGE: &str = include_str!("../../../docs/GUIDE.md");
+
+    #[test]
+    fn guide_shows_these_dependencies() {
+        let block = PAGE.split("```").find_map(|b| b.strip_prefix("toml\n"));
+        let block = block.expect("a manifest").replace("../foca/", "../../");
+        assert!(include_str!("../Cargo.toml").ends_with(&block), "{block}");
+    }
+
     #[test]
     fn guide_shows_this_code() {
-        let page = include_str!("../../docs/GUIDE.md");
-        let blocks = page.split("```").filter_map(|b| b.strip_prefix("rust\n"));
+        let blocks = PAGE.split("```").filter_map(|b| b.strip_prefix("rust\n"));
         let blocks: Vec<&str> = blocks.collect();
         assert!(blocks.len() > 8);
         for block in blocks {
-            assert!(include_str!("guide.rs").contains(block), "{block}");
+            assert!(include_str!("main.rs").contains(block), "{block}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! A harness that measures one member's flash, heap and stack usage in a simulated cluster.
 //!
-//! The binaries in `bin` differ only in the protocol implementation. `foca-firmware/sizes` compares
+//! The binaries in `bin` differ only in the protocol implementation. `examples/firmware/sizes` compares
 //! their output.
 
 #![no_std]
