@@ -70,7 +70,7 @@ impl<I: Addressable> Campaign<I> {
         let find = |matches: &dyn Fn(&Self) -> bool| campaigns.iter().position(matches);
         let index = find(&|known| known.handle.ptr_eq(&handle))
             .or_else(|| find(&|known| known.is_dropped() && known.created_at == id.created_at))
-            .or_else(|| find(&|known| known.is_dropped() && known.candidacies.is_empty()));
+            .or_else(|| find(&|known| known.is_dropped() && known.is_unread()));
         if let Some(index) = index {
             campaigns[index].handle = handle;
             campaigns[index].created_at = id.created_at;
@@ -134,8 +134,8 @@ impl<I: Addressable> Campaign<I> {
         match &tally.leader {
             Some(leader) => tracing::warn!(
                 leader = %leader.id.endpoint(),
-                "the first candidate has not joined the election, so no member leads unless it \
-                 runs 0.1.0"
+                "the first candidate has not joined the election yet; no member leads until it \
+                 does, unless it runs 0.1.0"
             ),
             None => tracing::warn!(
                 candidates,
@@ -147,6 +147,11 @@ impl<I: Addressable> Campaign<I> {
 
     pub(crate) fn is_dropped(&self) -> bool {
         self.handle.strong_count() == 0
+    }
+
+    /// Returns whether the filter has yet to run.
+    pub(crate) fn is_unread(&self) -> bool {
+        self.candidacies.is_empty()
     }
 
     /// Returns whether the two filters may be the same, because they disagree about no member.
@@ -219,7 +224,7 @@ impl<I: Addressable> Campaign<I> {
         except: Option<MemberKey>,
     ) -> Option<Turn> {
         let unreachable = reachability.unreachable(false);
-        let can_lead = !self.candidacies.is_empty()
+        let can_lead = !self.is_unread()
             && self.is_first(records, except)
             && self.is_quorum(records, |addr| !unreachable.contains(addr));
         can_lead.then_some(self.turn)

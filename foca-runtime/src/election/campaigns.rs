@@ -102,12 +102,13 @@ impl<I: Addressable> Campaigns<I> {
         }
     }
 
-    /// Restarts the handover delay of one election, and of those that may be its other handles.
+    /// Restarts the handover delay of one election. A handle that was never read may stand for any.
     pub(crate) fn pause(&mut self, now: Instant, id: &CampaignId) {
-        let rejected = Campaign::find(&mut self.0, id);
-        for index in 0..self.0.len() {
-            if self.0[index].agrees_with(&self.0[rejected]) {
-                self.0[index].paused_at = Some(now);
+        let rejected = self.get(id);
+        rejected.paused_at = Some(now);
+        if rejected.is_unread() {
+            for campaign in &mut self.0 {
+                campaign.paused_at = Some(now);
             }
         }
     }

@@ -129,9 +129,9 @@ where
     /// Reports that the external store rejected a write because it has seen the fencing token
     /// `stored_token`.
     ///
-    /// This node pauses its leadership of this election for the handover delay to learn whether another member has
-    /// taken over. If none has, it leads again with a greater token. A `stored_token` below the
-    /// current token is stale and is ignored.
+    /// This node pauses its leadership of this election for the handover delay, to learn whether
+    /// another member has taken over. If none has, it leads again with a greater token. A
+    /// `stored_token` below the current token is stale and is ignored.
     pub fn rejected(&self, stored_token: u64) {
         self.node.elect(|election, context| {
             election.on_rejected(context.now, &self.campaign, stored_token)

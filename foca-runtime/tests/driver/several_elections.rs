@@ -137,12 +137,14 @@ fn demotion_applies_only_to_the_elections_of_its_author() {
 
 #[test]
 fn rejected_token_interrupts_only_its_own_election() {
-    let mut cluster = Cluster::start(&["js", "js", "j"], &[('j', 2), ('s', 2)], Duration::ZERO);
-    let (_, _, shard) = &cluster.elections[1];
-    shard.rejected(2 * EPOCH);
-    assert_eq!(cluster.leaders(), [('j', 0)]);
-    cluster.keep_leading(&[('j', 0)], 3 * SECOND);
-    assert_eq!(cluster.leaders(), [('j', 0), ('s', 0)]);
+    for members in [["js", "js", "j"], ["js"; 3]] {
+        let mut cluster = Cluster::start(&members, &[('j', 2), ('s', 2)], Duration::ZERO);
+        let (_, _, shard) = &cluster.elections[1];
+        shard.rejected(2 * EPOCH);
+        assert_eq!(cluster.leaders(), [('j', 0)]);
+        cluster.keep_leading(&[('j', 0)], 3 * SECOND);
+        assert_eq!(cluster.leaders(), [('j', 0), ('s', 0)]);
+    }
 }
 
 /// Rule: LEAD-4
