@@ -74,7 +74,7 @@ pub fn plan_with(config: Config, seed: u64, nodes_max: u16, selection: &Selectio
 }
 
 /// Returns the longest round trip that `docs/OPERATING.md` allows for a preset.
-fn round_trip_max(config: &Config) -> Duration {
+pub(super) fn round_trip_max(config: &Config) -> Duration {
     Duration::from_millis(if config.probe_period.as_secs() == 0 {
         40
     } else {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::Link;
 use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
+use crate::check::runtime::plan::round_trip_max;
 use crate::check::runtime::process::ALIAS_PORT;
 use crate::check::runtime::run::Run;
 use crate::check::runtime::workload::JOIN_TIMEOUT;
@@ -53,11 +54,11 @@ pub(super) fn two_newcomers(run: &mut Run<'_>) {
     }
 }
 
-/// Starts a member on a link with round trips of up to 500 ms, and checks that it becomes ready
-/// only after receiving the metadata tags of all members.
+/// Starts a member on a link with up to twice the round trip that the preset allows, and checks that
+/// it becomes ready only after receiving the metadata tags of all members.
 pub(super) fn slow_join(run: &mut Run<'_>) {
     let host = spare_host(run, 0);
-    let latency = run.random_time(SECOND / 4);
+    let latency = run.random_time(round_trip_max(&run.cluster.plan.config));
     let link = Link {
         latency: latency..=latency + SECOND / 500,
         ..Link::default()
