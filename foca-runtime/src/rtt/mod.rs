@@ -100,7 +100,8 @@ impl<I: Addressable> RttTable<I> {
         self.deadlines.insert(deadline);
         let estimate = Estimate::new(id.clone(), node.now(), deadline);
         self.estimates.insert(id.addr().clone(), estimate);
-        self.queue.push_back(id.clone());
+        // A caller waits for this ping, and a backlog can outlast its deadline.
+        self.queue.push_front(id.clone());
     }
 
     /// Returns whether the first measurement of a peer is still worth waiting for.

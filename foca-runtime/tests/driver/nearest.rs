@@ -62,6 +62,21 @@ fn many_silent_candidates_stay_within_the_limits_and_leave_room_for_queries() {
 }
 
 #[test]
+fn first_measurement_overtakes_a_backlog() {
+    let net = Net::new();
+    let [mut first, mut second] = pair(&net);
+    let node = first.handle.clone();
+    let peer = second.handle.identity();
+    add_silent(&first, 4 * RTT_PINGS_MAX);
+    let view = node.view();
+    let (asked, backlog): (Vec<_>, Vec<_>) = view.iter().partition(|member| member.id == peer);
+    assert!(now_or_never(node.nearest(backlog)).is_none());
+    let members = &mut [&mut first, &mut second];
+    let sorted = net.wait(members, 2 * SECOND, node.nearest(asked));
+    assert!(node.rtt(sorted[0]).is_some());
+}
+
+#[test]
 fn samples_wake_no_watcher_and_lookups_not_the_driver() {
     let net = Net::new();
     let [mut first, mut second] = pair(&net);
