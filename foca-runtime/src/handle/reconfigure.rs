@@ -13,6 +13,7 @@ use crate::{Addressable, Ended, Handle, Secret};
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Adds seeds to the running node. They are contacted immediately, and then retried like those
     /// of [`NodeConfig::seeds`](crate::NodeConfig::seeds). Adding a known seed restarts the backoff.
+    /// Seeds that have not responded after ten seconds cause a warning.
     ///
     /// Pass the seeds that are known at startup to [`Addresses::seeds`](crate::Addresses::seeds).
     ///

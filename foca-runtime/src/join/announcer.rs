@@ -7,10 +7,12 @@ use std::io;
 use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::slice;
+use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Instant, Status};
 
 use crate::join::progress::Cause;
+use crate::join::readiness::list_seeds;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
 use crate::join::schedule::{SEEDS_PER_ROUND_MAX, SeedSchedule};
 use crate::join::seed::SeedStatus;
@@ -20,6 +22,9 @@ use crate::{Address as _, Addressable};
 /// join requests. It asks more than one, because members saved before a restart may no longer
 /// exist.
 const PEERS_PER_ROUND: usize = 2;
+
+/// Time that a seed which was added at run time gets to respond before a warning.
+const ADDED_SEED_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Announcer<I: Addressable, C, B> {
     pub(crate) schedule: SeedSchedule<I::Addr>,
@@ -31,6 +36,8 @@ pub(crate) struct Announcer<I: Addressable, C, B> {
     /// Whether the node expects peers, and no verified one has sent it anything since it started
     /// or rejoined.
     pub(super) awaits_contact: bool,
+    /// The first round of join requests from this time on warns about unresponsive seeds.
+    warn_at: Option<Instant>,
     core: PhantomData<fn(C, B)>,
 }
 
@@ -45,6 +52,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             addr_of,
             joins: VecDeque::new(),
             awaits_contact: expects_peers,
+            warn_at: None,
             core: PhantomData,
         }
     }
@@ -62,6 +70,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
     pub(crate) fn add(&mut self, now: Instant, foca: &Foca<I, C, B>, addr: &I::Addr) {
         self.schedule.add(I::placeholder(addr).addr().clone());
         self.schedule.retry_now(now, self.status(foca));
+        self.warn_at.get_or_insert(now + ADDED_SEED_TIMEOUT);
     }
 
     pub(crate) fn add_name(&mut self, now: Instant, foca: &Foca<I, C, B>, name: String)
@@ -71,6 +80,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
         self.addr_of = Some(I::Addr::from);
         self.schedule.add_name(name);
         self.schedule.retry_now(now, self.status(foca));
+        self.warn_at.get_or_insert(now + ADDED_SEED_TIMEOUT);
     }
 
     /// Records a join request that the application sent to `addr`.
@@ -122,6 +132,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             if self.has_responded(foca, seed) {
                 self.schedule.mark_responded(seed);
             }
+        }
+        if self.warn_at.take_if(|at| *at <= now).is_some()
+            && let seeds @ [_, ..] = &*self.unresponsive(foca)
+        {
+            tracing::warn!("no answer yet from {}, will retry", list_seeds(seeds));
         }
         let turn = self.schedule.handle_timeout(now, foca.config());
         self.announce_to_seeds(now, foca, turn);

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use foca_runtime::{Config, SeedStatus};
 
+use crate::log::Log;
 use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -43,6 +44,24 @@ fn added_seed_is_retried_until_the_clusters_merge() {
     assert_eq!(b.handle.members_count(), 2);
     a.handle.stop();
     assert!(a.handle.add_seeds([Net::addr(4)]).is_err());
+}
+
+#[test]
+fn added_seed_that_does_not_respond_causes_one_warning() {
+    for has_peer in [false, true] {
+        let net = Net::new();
+        let start = |n| net.member_with(n, |config| config.config(Config::lan()));
+        let [mut a, mut b] = [1, 2].map(start);
+        let members = &mut [&mut a, &mut b];
+        let log = Log::begin();
+        let seeds = [1, if has_peer { 2 } else { 1 }, 3].map(Net::addr);
+        members[0].handle.add_seeds(seeds).expect("it runs");
+        net.run(members, 9 * SECOND);
+        assert!(!log.text().contains("WARN"), "{}", log.text());
+        net.run(members, 120 * SECOND);
+        let warning = format!("no answer yet from {}, ", Net::addr(3));
+        assert_eq!(log.text().matches(&warning).count(), 1, "{}", log.text());
+    }
 }
 
 #[test]
