@@ -108,4 +108,6 @@ def test_several_tags_change_together_or_not_at_all() -> None:
             node.update_tags({"role": None, "load": 8})  # type: ignore[dict-item]
         with pytest.raises(ValueError, match="65,535 bytes"):
             node.update_tags({"role": None, "load": "x" * 70_000})
+        with pytest.raises(TypeError, match="must be a mapping"):
+            node.update_tags(["ab"])  # type: ignore[arg-type]
         assert node.members[0].meta == {"load": "7", "role": "db"}

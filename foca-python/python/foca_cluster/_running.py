@@ -9,6 +9,7 @@ import secrets
 import sys
 import threading
 import weakref
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Literal, TypeVar
 
@@ -19,7 +20,7 @@ from ._ring import Ring
 from ._waiting import wait
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable
     from multiprocessing.util import Finalize
     from os import PathLike
 
@@ -267,6 +268,9 @@ class RunningNode:
         Every call of a setter encodes all keys, so one call is also cheaper than several. See
         ``set_meta`` for the errors, and for the key ``name``, which is the member name.
         """
+        if not isinstance(changes, Mapping):
+            msg = f'changes must be a mapping, such as {{"zone": "a"}}, not {changes!r}'
+            raise TypeError(msg)
         changes = dict(changes)
         checked_meta({key: "" if value is None else value for key, value in changes.items()})
         self._native.update_tags(changes)
