@@ -179,7 +179,7 @@ impl Diagnosis {
         // Report "no problems" only for an alive member, because a failure may predate the history.
         if !problems.is_empty() {
             lines.push(format!("{when}: {}", problems.join(", ")));
-        } else if member.state == "alive" {
+        } else if member.state == "alive" && self.no_answer_to.is_empty() {
             lines.push(format!("{when}: no problems"));
         }
         if self.no_answer_to.is_empty() && member.state == "alive" {
@@ -254,6 +254,8 @@ mod tests {
         diagnosis.last_hour.clear();
         assert!(!diagnosis.describe(130.0).contains("no problems"));
         diagnosis.member.state = "alive".to_owned();
+        assert!(!diagnosis.describe(130.0).contains("no problems"));
+        diagnosis.no_answer_to.clear();
         assert!(diagnosis.describe(130.0).contains("last hour: no problems"));
         diagnosis.agent_started = 125.0;
         let short = "since this agent started, 5s ago: no problems";
