@@ -117,7 +117,8 @@ fn half_closed_clients_get_their_response() {
     // Over TCP a half-close looks like a disconnect, so the first stream must give up the only
     // slot.
     let _second = wait_for("a free slot", subscribe);
-    let _peer = cluster.join(&[]);
+    // A member without tags would be reported only when the wait for them ends.
+    let _peer = cluster.join(&[("role", "web")]);
     let deadline = Instant::now() + TIMEOUT;
     while !first.next().expect("stream stays open").contains("\"up\"") {
         assert!(Instant::now() < deadline, "no event");

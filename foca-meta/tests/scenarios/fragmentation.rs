@@ -139,14 +139,15 @@ fn long_listing_arrives_through_an_mtu_black_hole() {
 fn value_that_changes_while_it_arrives_is_never_mixed() {
     for seed in 1..=4 {
         let mut network = cluster(10, seed);
+        let mut versions = vec![value(3, 0)];
         for round in 0..40 {
-            set(&mut network, 3, &long(40_000 + usize::from(round), round));
+            let version = long(40_000 + usize::from(round), round);
+            set(&mut network, 3, &version);
+            versions.push(version);
             network.run_for(std::time::Duration::from_millis(300));
             for (_, host) in network.machines() {
                 let visible_metadata = host.get(3).expect("always has a value");
-                let is_whole = visible_metadata == value(3, 0)
-                    || (0..=round)
-                        .any(|round| visible_metadata == long(40_000 + usize::from(round), round));
+                let is_whole = versions.iter().any(|version| version == visible_metadata);
                 assert!(is_whole, "{} bytes", visible_metadata.len());
             }
         }

@@ -7,8 +7,8 @@ use foca as published;
 use super::identity::TestIdentity;
 
 mod random {
-    pub(super) use rand_chacha::ChaCha8Rng as Random;
-    pub(super) use rand_chacha::rand_core::SeedableRng;
+    pub(super) use chacha20::ChaCha8Rng as Random;
+    pub(super) use chacha20::rand_core::SeedableRng;
 }
 
 #[path = "published.rs"]
