@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 use crate::control::filter_check::{check_filters, explain_no_match};
 use crate::control::member_ref::MemberRef;
 use crate::control::query::parse_filters;
-use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
+use crate::control::request::{
+    bad_request, check_name, parse_body, too_long, unavailable, unknown_member,
+};
 use crate::daemon::forget::{address_event, forget, member_events};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
 use crate::util::member_names::{matches_member, name, unknown_name, with_name};
@@ -201,11 +203,10 @@ fn forget_matching(
 }
 
 fn broadcast(handle: &Handle, event: &NamedEvent) -> Result<(), Problem> {
-    handle.send_event(event).map_err(|error| {
-        let (status, code) = match error == EventError::TooLong {
-            true => (StatusCode::PAYLOAD_TOO_LARGE, "too_long"),
-            false => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
-        };
-        Problem::new(status, code, error.to_string())
-    })
+    handle
+        .send_event(event)
+        .map_err(|error| match error == EventError::TooLong {
+            true => too_long(error.to_string()),
+            false => unavailable("busy", error.to_string()),
+        })
 }

@@ -6,6 +6,7 @@ use foca_http::{Body, Problem, json};
 use http::{Response, StatusCode};
 use tokio::time::timeout;
 
+use crate::control::request::unavailable;
 use crate::daemon::lifecycle_requests::Requests;
 
 /// How long a request waits for the reload to finish. A reload can block if one of its files is a
@@ -16,11 +17,7 @@ pub(crate) async fn post_reload(requests: &Requests) -> Result<Response<Body>, P
     let Ok(Some(report)) = timeout(RELOAD_TIMEOUT, requests.reload()).await else {
         let message =
             format!("the reload has not finished after {RELOAD_TIMEOUT:?}: reading a file blocks");
-        return Err(Problem::new(
-            StatusCode::SERVICE_UNAVAILABLE,
-            "busy",
-            message,
-        ));
+        return Err(unavailable("busy", message));
     };
     match report.errors.is_empty() {
         true => Ok(json(&report)),
@@ -38,9 +35,5 @@ pub(crate) async fn post_leave(requests: &Requests) -> Result<Response<Body>, Pr
 }
 
 pub(crate) fn stopping() -> Problem {
-    Problem::new(
-        StatusCode::SERVICE_UNAVAILABLE,
-        "stopping",
-        "the agent is stopping",
-    )
+    unavailable("stopping", "the agent is stopping")
 }

@@ -11,8 +11,8 @@ use foca_http::{Body, Filter, Problem};
 use foca_runtime_tokio::limits::{QUERY_BYTES_MAX, QUERY_TIME_MAX};
 use foca_runtime_tokio::text::{escape_json, replace_controls};
 use foca_runtime_tokio::{Handle, MemberView, NodeId, QueryError, State, View};
+use http::Response;
 use http::header::{CONTENT_TYPE, HeaderValue};
-use http::{Response, StatusCode};
 use http_body::Frame;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::control::filter_check::{check_filters, explain_no_match};
 use crate::control::member_ref::MemberRef;
-use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
+use crate::control::request::{bad_request, check_name, parse_body, too_long, unknown_member};
 use crate::handlers::stderr::split_stderr;
 use crate::util::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
 
@@ -53,11 +53,7 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
     check_name(&query.name)?;
     if query.name.len() + query.payload.len() > QUERY_BYTES_MAX {
         let message = format!("name and payload together exceed {QUERY_BYTES_MAX} bytes");
-        return Err(Problem::new(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            "too_long",
-            message,
-        ));
+        return Err(too_long(message));
     }
     let time_limit = Duration::from_secs(query.timeout);
     if time_limit.is_zero() || time_limit > QUERY_TIME_MAX {

@@ -35,3 +35,11 @@ pub(crate) fn check_name(name: &str) -> Result<(), Problem> {
 pub(crate) fn unknown_member(message: impl Into<String>) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "unknown_member", message)
 }
+
+pub(crate) fn too_long(message: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_long", message)
+}
+
+pub(crate) fn unavailable(code: &'static str, message: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, code, message)
+}
