@@ -33,7 +33,21 @@ pub(crate) struct QueryOutcome {
     failed: Vec<String>,
 }
 
-impl Query<'_> {
+impl<'a> Query<'a> {
+    /// Creates a query that agents handle themselves. Those have no payload.
+    pub(crate) const fn internal(
+        name: &'a str,
+        selectors: &'a [String],
+        timeout: Duration,
+    ) -> Self {
+        Self {
+            name,
+            payload: "",
+            selectors,
+            timeout,
+        }
+    }
+
     /// Validates the query's filters against the tags of `members`, and returns the JSON body for
     /// `POST /v1/query`.
     fn request_body(&self, agent: &Agent, members: &[Member]) -> Result<Value, Failure> {
@@ -89,9 +103,7 @@ impl Query<'_> {
             outcome.total = response.total;
             let label = || sanitize(response.member.label());
             match response.code {
-                None if response.is_declined() => {
-                    outcome.declined.push(label());
-                }
+                None if response.is_declined() => outcome.declined.push(label()),
                 None => outcome.unresponsive.push(label()),
                 Some(0) => {}
                 Some(_) => outcome.failed.push(label()),

@@ -66,10 +66,6 @@ impl<'a> Selector<'a> {
         format!("GET {path}?{}", query.finish())
     }
 
-    pub(crate) fn has_names(&self) -> bool {
-        !self.names.is_empty()
-    }
-
     /// Returns whether the selector lists this member's name or address. A selector without names
     /// or addresses matches every member.
     pub(crate) fn matches_name(&self, name: &str, addr: &str) -> bool {

@@ -113,12 +113,7 @@ fn collect_statuses(
     statuses: &mut BTreeMap<String, Status>,
 ) -> Result<Vec<String>, Failure> {
     let mut unknown = Vec::new();
-    let query = Query {
-        name: STATUS,
-        payload: "",
-        selectors: &[],
-        timeout: STATUS_TIMEOUT,
-    };
+    let query = Query::internal(STATUS, &[], STATUS_TIMEOUT);
     query.send(agent, |_, response| {
         let member_ref = &response.member;
         let text = response.output.as_deref();

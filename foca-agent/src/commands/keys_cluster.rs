@@ -45,12 +45,7 @@ pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Re
     let expected = expect
         .map(|path| key_ids(path, &info.cluster))
         .transpose()?;
-    let query = Query {
-        name: KEYS,
-        payload: "",
-        selectors: &[],
-        timeout: TIMEOUT,
-    };
+    let query = Query::internal(KEYS, &[], TIMEOUT);
     let mut rows = Vec::new();
     query.send(&agent, |_, response| {
         rows.push(Row::new(response));

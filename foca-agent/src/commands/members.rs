@@ -61,7 +61,7 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     list.members
         .retain(|member| is_selected(&member.name, &member.addr, &member.state));
     match options.client.json {
-        true if !selector.has_names() && options.state.is_empty() => print_json(&text)?,
+        true if selector.names.is_empty() && options.state.is_empty() => print_json(&text)?,
         true => print_json(&format!("{}\n", filter_json(&text, is_selected)?))?,
         false => print_text(&table(&list.members, now(), stdout().is_terminal()))?,
     }

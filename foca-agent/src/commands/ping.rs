@@ -17,12 +17,7 @@ pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let own = agent.info()?;
-    let query = Query {
-        name: STATUS,
-        payload: "",
-        selectors: &options.selectors,
-        timeout: STATUS_TIMEOUT,
-    };
+    let query = Query::internal(STATUS, &options.selectors, STATUS_TIMEOUT);
     let print = |line: &str, response: &Response| match options.client.json {
         true => print_json(&format!("{line}\n")),
         false => {
