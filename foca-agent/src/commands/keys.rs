@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -243,12 +243,8 @@ async fn probe_over_udp(
     target: SocketAddr,
     new_envelope: impl Fn() -> io::Result<SealedEnvelope>,
 ) -> io::Result<Option<SealedWith>> {
-    let any: SocketAddr = match target {
-        SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
-        SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
-    };
     // A connected socket selects the local address and reports ICMP port unreachable.
-    let connected = UdpSocket::bind(any).await?;
+    let connected = UdpSocket::bind((address::wildcard(target), 0)).await?;
     connected.connect(target).await?;
     let mut any_port = connected.local_addr()?;
     any_port.set_port(0);

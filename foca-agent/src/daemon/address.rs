@@ -1,7 +1,7 @@
 //! Parsing of addresses, with errors that name the command-line argument at fault.
 
 use std::io::ErrorKind;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use foca_runtime_tokio::Seed;
 use foca_runtime_tokio::error::{AddressError, AdvertisedError};
@@ -86,6 +86,14 @@ pub(crate) fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
 pub(crate) fn is_assigned(mut addr: SocketAddr) -> bool {
     addr.set_port(0);
     !UdpSocket::bind(addr).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+}
+
+/// Returns the wildcard address in the IP family of `addr`.
+pub(crate) const fn wildcard(addr: SocketAddr) -> IpAddr {
+    match addr {
+        SocketAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+        SocketAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+    }
 }
 
 #[cfg(test)]

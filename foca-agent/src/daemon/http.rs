@@ -1,7 +1,7 @@
 //! The read-only HTTP server of `--http`.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
 use foca_http::{Limits, StatusService, serve};
@@ -83,11 +83,7 @@ pub(crate) fn parse_addr(text: &str, gossip: SocketAddr) -> Result<SocketAddr, F
         return Ok(SocketAddr::new(ip, DEFAULT_PORT));
     }
     if let Some(Ok(port)) = text.strip_prefix(':').map(str::parse) {
-        let wildcard = match gossip {
-            SocketAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
-            SocketAddr::V6(_) => IpAddr::from(Ipv6Addr::UNSPECIFIED),
-        };
-        return Ok(SocketAddr::new(wildcard, port));
+        return Ok(SocketAddr::new(address::wildcard(gossip), port));
     }
     address::parse("--http", text)
 }

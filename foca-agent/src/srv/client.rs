@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 use simple_dns::rdata::{OPT, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
 
+use crate::daemon::address::wildcard;
+
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 const DNS_PORT: u16 = 53;
 
@@ -156,10 +158,7 @@ impl<'a> Query<'a> {
     }
 
     fn over_udp(&self, server: SocketAddr, deadline: Instant) -> io::Result<Vec<u8>> {
-        let socket = match server {
-            SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)),
-            SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)),
-        }?;
+        let socket = UdpSocket::bind((wildcard(server), 0))?;
         // A connected socket drops datagrams from other senders.
         socket.connect(server)?;
         socket.send(&self.bytes)?;
