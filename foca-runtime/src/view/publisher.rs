@@ -140,13 +140,13 @@ impl<I: Addressable> Publisher<I> {
         let Some(Member { id, state, .. }) = member.filter(|member| member.state.is_active())
         else {
             let has_left = member.is_some_and(|member| member.state == State::Left);
-            let end = match has_left {
-                true => (State::Left, GoneReason::Left),
-                false => (State::Down, GoneReason::Down),
+            let reason = match has_left {
+                true => GoneReason::Left,
+                false => GoneReason::Down,
             };
             let isolation = &node.diagnostics().isolation;
             let is_isolated = isolation.is_isolated(node.now(), node.config().probe_period);
-            return self.remove(node.now(), addr, end, is_isolated);
+            return self.remove(node.now(), addr, reason, is_isolated);
         };
         let current = treap::get(&self.view.tree, addr).cloned();
         let same = current.as_deref().filter(|current| current.id == *id);
@@ -214,17 +214,12 @@ impl<I: Addressable> Publisher<I> {
     }
 
     /// Removes a departed member from the view.
-    fn remove(
-        &mut self,
-        now: Instant,
-        addr: &I::Addr,
-        (state, reason): (State, GoneReason),
-        was_isolated: bool,
-    ) {
+    fn remove(&mut self, now: Instant, addr: &I::Addr, reason: GoneReason, was_isolated: bool) {
         let Some(current) = treap::get(&self.view.tree, addr).cloned() else {
             return;
         };
         current.set_gone_reason(reason);
+        let state = current.final_state();
         let remaining = self.view.len() - 1;
         self.report(|| MemberChange::Departed {
             member: Arc::clone(&current),
