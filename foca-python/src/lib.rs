@@ -46,7 +46,6 @@ mod _native {
         listener::Listener,
         log::Log,
         messages::{Events, PendingQuery, Queries, Query},
-        nearest::PendingOrder,
         node::Node,
         node_readiness::Ready,
         ring::Ring,

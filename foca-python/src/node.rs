@@ -36,7 +36,7 @@ use crate::listener::Listener;
 use crate::log::Log;
 use crate::member::{Meta, RawMember, has, raw_member};
 use crate::messages::{self, Events, PendingQuery, Queries, Text};
-use crate::nearest::PendingOrder;
+use crate::nearest::try_sort;
 use crate::node_readiness::Ready;
 use crate::ring::Ring;
 
@@ -218,10 +218,10 @@ impl Node {
     }
 
     /// Starts sorting the members at `addrs` by distance.
-    fn nearest(&self, addrs: Vec<String>) -> PyResult<PendingOrder> {
+    fn nearest(&self, addrs: Vec<String>) -> PyResult<Option<Vec<usize>>> {
         let addrs = addrs.iter().map(|addr| arguments::addr("member", addr));
-        let addrs = addrs.collect::<PyResult<_>>()?;
-        PendingOrder::new(&self.handle, &self.lifecycle, self.view()?, addrs)
+        let addrs = addrs.collect::<PyResult<Vec<_>>>()?;
+        Ok(try_sort(&self.handle, &self.view()?, &addrs))
     }
 
     /// Returns the round-trip time to the member at `addr`, in seconds.

@@ -14,12 +14,14 @@ from ._messages import Event, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
+    MEASUREMENT_POLL,
     Candidate,
     Plaintext,
     Profile,
     RunningNode,
     Transport,
     changes,
+    checked_members,
     start,
     unregister,
 )
@@ -231,8 +233,10 @@ class Node(RunningNode):
         intervals. Estimates are renewed in the background, so call it for every request, as in
         ``await node.nearest(ring.owners(key, 3))``.
         """
-        listed, order = self._start_sorting(members)
-        return [listed[index] for index in await _next(order)]
+        listed = checked_members(members)
+        while (ordered := self._sorted_if_measured(listed)) is None:  # noqa: ASYNC110
+            await asyncio.sleep(MEASUREMENT_POLL)
+        return ordered
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.

@@ -27,6 +27,9 @@ if TYPE_CHECKING:
 LEAVE_TIMEOUT = 3.0
 """Default timeout of a graceful leave, in seconds."""
 
+MEASUREMENT_POLL = 0.02
+"""Seconds between the checks of a ``nearest`` that waits for a first measurement."""
+
 LEFT_MESSAGE = "this member has left the cluster"
 
 Profile = Literal["lan", "fast", "wan", "local"]
@@ -118,6 +121,15 @@ def checked_meta(meta: Mapping[str, str]) -> dict[str, str]:
     return checked
 
 
+def checked_members(members: Iterable[Candidate]) -> list[Candidate]:
+    """Return ``members`` as a list, checking that each is a member or an address."""
+    listed = list(members)
+    if isinstance(members, str) or not all(isinstance(item, Member | str) for item in listed):
+        msg = f"members must be a list of members or addresses, not {members!r}"
+        raise TypeError(msg)
+    return listed
+
+
 def _forward_logs(log: _native.Log) -> None:
     """Forward a node's warnings to ``logging`` until it stops."""
     while lines := wait(log):
@@ -171,7 +183,7 @@ class RunningNode:
 
     @property
     def unreachable_seeds(self) -> list[str]:
-        """The configured seeds as long as no peer has responded, and an empty list after that.
+        """The seeds of ``join`` as long as no peer has responded, and an empty list after that.
 
         If the node is ready and still lists seeds here, it is the first member or is cut off from
         the cluster. A readiness check for rolling updates should therefore fail while
@@ -181,6 +193,8 @@ class RunningNode:
 
     def add_seeds(self, seeds: Iterable[str]) -> None:
         """Add seeds, which are contacted at once and then retried like those of ``join``.
+
+        Readiness does not wait for them. Those that are silent for ten seconds cause a warning.
 
         Raises:
             ValueError: if a seed is invalid. None is added then.
@@ -212,6 +226,9 @@ class RunningNode:
         It is zero for this node. The first call starts a measurement. The result is ``None`` until
         that has a sample, and while the member is suspected or does not respond.
         """
+        if not isinstance(member, Member | str):
+            msg = f"member must be a member or an address, not {member!r}"
+            raise TypeError(msg)
         return self._native.rtt(addr_of(member))
 
     def leading(self, /, **tags: str) -> int | None:
@@ -302,15 +319,10 @@ class RunningNode:
         """Return the address for debugging."""
         return f"<foca_cluster node {self.addr}>"
 
-    def _start_sorting(
-        self, members: Iterable[Candidate]
-    ) -> tuple[list[Candidate], _native.PendingOrder]:
-        """Return the candidates of ``nearest`` as a list, and their pending order."""
-        listed = list(members)
-        if isinstance(members, str) or not all(isinstance(item, Member | str) for item in listed):
-            msg = f"members must be a list of members or addresses, not {members!r}"
-            raise TypeError(msg)
-        return listed, self._native.nearest([addr_of(member) for member in listed])
+    def _sorted_if_measured(self, members: list[Candidate]) -> list[Candidate] | None:
+        """Return the members, nearest first, or ``None`` while one is first being measured."""
+        order = self._native.nearest([addr_of(member) for member in members])
+        return None if order is None else [members[index] for index in order]
 
     def _members_if_at_least(self, count: int) -> tuple[Member, ...]:
         """Return the members if at least ``count`` are active, including this node, else ``()``."""

@@ -9,7 +9,7 @@ Example::
 
 from __future__ import annotations
 
-from time import monotonic
+import time
 from typing import TYPE_CHECKING, TypeVar, overload
 
 from . import _compat, _native
@@ -18,12 +18,14 @@ from ._messages import Event, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
+    MEASUREMENT_POLL,
     Candidate,
     Plaintext,
     Profile,
     RunningNode,
     Transport,
     changes,
+    checked_members,
     start,
     wait_until_stopped,
 )
@@ -183,8 +185,10 @@ class Node(RunningNode):
 
         ``foca_cluster.Node.nearest`` has the details.
         """
-        listed, order = self._start_sorting(members)
-        return [listed[index] for index in wait(order)]
+        listed = checked_members(members)
+        while (ordered := self._sorted_if_measured(listed)) is None:
+            time.sleep(MEASUREMENT_POLL)
+        return ordered
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.
@@ -222,10 +226,10 @@ class Node(RunningNode):
             EndedError: if the node stops first.
 
         """
-        deadline = None if timeout is None else monotonic() + timeout
+        deadline = None if timeout is None else time.monotonic() + timeout
         listener = self._native.listen()
         while not (members := self._members_if_at_least(count)):
-            remaining = None if deadline is None else max(0.0, deadline - monotonic())
+            remaining = None if deadline is None else max(0.0, deadline - time.monotonic())
             raw = wait(listener, remaining)
             if raw is None:
                 raise self._members_timeout_error(count, timeout)
