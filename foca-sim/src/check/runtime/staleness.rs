@@ -50,7 +50,10 @@ impl Staleness {
         let healthy: Vec<_> = healthy
             .map(|(host, process)| (*host, process, process.node.identity()))
             .collect();
-        let limits = Vec::from_iter(healthy.iter().map(|(host, ..)| limit_for(cluster, *host)));
+        // Gossip and anti-entropy also pick unreachable peers, which slows a healthy minority down.
+        let slowdown = (u32::from(cluster.plan.nodes) / healthy.len().max(1) as u32).max(1);
+        let limit = |(host, ..): &(u16, _, _)| limit_for(cluster, *host) * slowdown;
+        let limits = Vec::from_iter(healthy.iter().map(limit));
         let mut stale = None;
         self.unlisted = None;
         for (observer, process, _) in &healthy {

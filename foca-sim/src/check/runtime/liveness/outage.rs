@@ -33,13 +33,11 @@ impl Outage {
     /// Starts and ends each fault at a random time.
     pub(super) fn run(&self, run: &mut Run<'_>) {
         self.expect_tenure(run);
-        // Only the larger side stays healthy: most gossip of the smaller one goes to unreachable peers.
-        let is_majority = self.partitioned.len() * 2 > run.cluster.plan.nodes.into();
-        staleness(run).healthy.retain(|host| {
-            let is_running = !self.restarted.contains(host) && !self.paused.contains(host);
-            is_running && self.partitioned.contains(host) == is_majority
-        });
-        run.workload.is_reliable &= self.paused.is_empty() && self.partitioned.is_empty();
+        let affected = [&self.restarted[..], &self.paused, &self.partitioned].concat();
+        staleness(run)
+            .healthy
+            .retain(|host| !affected.contains(host));
+        run.workload.is_reliable &= affected.len() == self.restarted.len();
         let restarts = self.restarted.iter();
         let pauses = self.paused.iter();
         let faults = restarts
