@@ -33,19 +33,17 @@ pub(crate) struct Participant<I> {
     /// The peer's view entry at the time that it published its fencing token. The peer's tags at
     /// that time determine which elections the token belongs to.
     token_holder: MemberView<I>,
-    /// Whether any record that this node has seen from the peer said that it had yielded. Leading
-    /// in another election clears that in the record, but does not undo the handover.
+    /// Whether this node has seen the peer yield with its present token. Leading in another
+    /// election clears that in the record, but does not undo the handover.
     has_yielded: bool,
 }
 
 impl<I: Addressable> Participant<I> {
     pub(crate) fn new(member: &MemberView<I>, record: Record, previous: Option<Self>) -> Self {
+        let previous = previous.filter(|previous| previous.record.token == record.token);
         let had_yielded = |previous: &Self| previous.id == member.id && previous.has_yielded;
         let has_yielded = record.has_yielded || previous.as_ref().is_some_and(had_yielded);
-        let token_holder = match previous {
-            Some(previous) if previous.record.token == record.token => previous.token_holder,
-            _ => member.clone(),
-        };
+        let token_holder = previous.map_or_else(|| member.clone(), |peer| peer.token_holder);
         Self {
             id: member.id.clone(),
             rank: record.rank.max(member.id.generation()),

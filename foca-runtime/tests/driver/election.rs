@@ -422,6 +422,29 @@ fn newcomer_with_a_slow_clock_yields_to_a_leader_that_once_stepped_down() {
     assert_eq!(workers.leader(), leader);
 }
 
+/// Rule: LEAD-6
+#[test]
+fn newcomer_yields_to_a_leader_whose_earlier_record_it_has_seen() {
+    let mut workers = Workers::start(3);
+    assert_eq!(workers.leader().0, 0);
+    workers.members[0].handle.election(is_worker).step_down();
+    workers.run(3 * SECOND);
+    assert_eq!(workers.leader().0, 1);
+    workers.run(SECOND);
+    workers.members[1].handle.election(is_worker).step_down();
+    for follower in &workers.members[1..] {
+        follower.handle.set_tags([("role", "web")]).unwrap();
+    }
+    workers.run(5 * SECOND);
+    // The leader's record says that it has yielded, until its driver publishes the next one.
+    let leader = workers.leader();
+    workers.add(EPOCH - 60_000);
+    let mut others = Vec::from_iter(&mut workers.members[1..]);
+    workers.net.run(&mut others, SECOND);
+    workers.run(6 * SECOND);
+    assert_eq!(workers.leader(), leader);
+}
+
 /// Rule: LEAD-1
 #[test]
 fn senior_member_that_becomes_a_candidate_waits_for_the_leader_to_stop() {
