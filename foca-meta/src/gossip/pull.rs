@@ -337,9 +337,12 @@ impl<I: Clone + PartialEq> Pulls<I> {
         };
         let is_other = pull.partial.as_mut().filter(is_same).is_none();
         if is_other {
-            // Two responders would keep discarding each other's fragments.
+            // Two responders would keep discarding each other's fragments, and so would a patch and
+            // the whole value. Once we have part of that, we ask for no patch.
             let is_unasked = pull.from.as_ref().is_some_and(|asked| asked.id != from.id);
-            if is_unasked && pull.partial.is_some() {
+            if let Some(partial) = &pull.partial
+                && (is_unasked || partial.base == 0 && base > 0)
+            {
                 return None;
             }
             pull.partial = Some(Box::new(Partial {
@@ -505,6 +508,33 @@ mod tests {
         assert_eq!(pulls.assemble(7, &second, fragment(0, 0, b"x")), None);
         let whole = pulls.assemble(7, &first, fragment(1, 1, b"b"));
         assert_eq!(whole.map(|content| content.bytes), Some(b"ab"[..].into()));
+    }
+
+    /// A round trip longer than the timeout leaves requests for both in flight.
+    ///
+    /// Rule: META-10
+    #[test]
+    fn late_patch_does_not_restart_the_reassembly_of_the_whole_value() {
+        let mut pulls = Pulls::new();
+        let from = Peer::unsolicited(1);
+        pulls.add_announced(7, 2, &from, true);
+        assert!(pulls.next_request(Instant::ZERO, TIMEOUT).is_some());
+        let mut assemble = |base, offset, bytes| {
+            let fragment = Fragment {
+                owner: 1,
+                version: 2,
+                base: Some(base),
+                total: 2,
+                offset,
+                bytes,
+            };
+            pulls.assemble(7, &from, fragment)
+        };
+        for (base, bytes) in [(1, b"x"), (0, b"a"), (1, b"x")] {
+            assert_eq!(assemble(base, 0, bytes), None);
+        }
+        let whole = assemble(0, 1, b"b").map(|content| content.bytes);
+        assert_eq!(whole, Some(b"ab"[..].into()));
     }
 
     #[test]
