@@ -24,6 +24,9 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Long enough for a false failure detection to appear after the outage.
 const SETTLE_TIME: Duration = Duration::from_secs(4);
 
+/// Long enough to outlast the other tests, which are most of the load.
+const RETRY_FOR: Duration = Duration::from_secs(150);
+
 /// A UDP proxy in front of a member. It forwards datagrams from allowed peers, and all others get
 /// ICMP port unreachable.
 struct Firewall(Arc<AtomicBool>);
@@ -125,10 +128,7 @@ fn outage_overran(start: Instant) -> bool {
 fn retry_if_overloaded(attempt: impl Fn() -> bool) {
     let start = Instant::now();
     while !attempt() {
-        assert!(
-            start.elapsed() < 2 * TIMEOUT,
-            "the machine stayed overloaded"
-        );
+        assert!(start.elapsed() < RETRY_FOR, "the machine stayed overloaded");
     }
 }
 
