@@ -181,6 +181,9 @@ fn busy_leader(run: &mut Run<'_>, leader: u16) {
 /// successor has stopped by then.
 fn drain(run: &mut Run<'_>, leader: u16) {
     let limit = hands_over_within(run);
+    // The leader of another election may have demoted it, which takes effect once it leads none.
+    let is_follower = |election| run.cluster.leaders_of(election) != [leader];
+    let may_be_demoted = run.cluster.world.elections_of(leader).any(is_follower);
     run.cluster.retag(leader, false);
     if run.cluster.rng.below(4) > 0 {
         let gap = run.cluster.plan.config.handover_delay + scaled(run, SPREADS_WITHIN);
@@ -195,7 +198,7 @@ fn drain(run: &mut Run<'_>, leader: u16) {
     run.advance(drained_for);
     run.cluster.retag(leader, true);
     run.advance(run.tick);
-    if !run.advance_until(limit, |cluster| cluster.leaders() == [leader]) {
+    if !run.advance_until(limit, |cluster| cluster.leaders() == [leader]) && !may_be_demoted {
         let seen = format!(
             "{:?} lead {limit:?} after {leader} was undrained",
             run.cluster.leaders()
