@@ -33,16 +33,16 @@ pub(crate) struct Participant<I> {
     /// The peer's view entry at the time that it published its fencing token. The peer's tags at
     /// that time determine which elections the token belongs to.
     token_holder: MemberView<I>,
-    /// Whether this node has seen the peer yield with its present token. Leading in another
-    /// election clears that in the record, but does not undo the handover.
+    /// Whether any record that this node has seen from the peer said that it had yielded. Leading
+    /// in another election clears that in the record, but does not undo the handover.
     has_yielded: bool,
 }
 
 impl<I: Addressable> Participant<I> {
     pub(crate) fn new(member: &MemberView<I>, record: Record, previous: Option<Self>) -> Self {
-        let previous = previous.filter(|previous| previous.record.token == record.token);
         let had_yielded = |previous: &Self| previous.id == member.id && previous.has_yielded;
         let has_yielded = record.has_yielded || previous.as_ref().is_some_and(had_yielded);
+        let previous = previous.filter(|previous| previous.record.token == record.token);
         let token_holder = previous.map_or_else(|| member.clone(), |peer| peer.token_holder);
         Self {
             id: member.id.clone(),
@@ -81,10 +81,15 @@ impl<I: Addressable> Records<I> {
             .chain([(self.own_position, &self.own)])
     }
 
-    /// Returns whether a peer behind `position` has led and not yielded, and so may be a leader.
-    pub(crate) fn has_incumbent_behind(&self, position: Position) -> bool {
+    /// Returns whether a peer behind this node may be a leader, and has not handed over to it.
+    ///
+    /// A peer that steps down leads no election for a handover delay. So if it leads while this
+    /// node `is_young`, it stepped down before this node started.
+    pub(crate) fn has_incumbent_behind(&self, is_young: bool) -> bool {
         self.peers.iter().any(|(addr, peer)| {
-            Position::new(peer.rank, *addr) > position && peer.record.token > 0 && !peer.has_yielded
+            Position::new(peer.rank, *addr) > self.own_position
+                && peer.record.may_lead()
+                && (is_young || !peer.has_yielded)
         })
     }
 

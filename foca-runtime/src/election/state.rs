@@ -271,7 +271,9 @@ impl<I: Addressable> ElectionState<I> {
             Arc::make_mut(&mut self.records).own.demotions = demotions;
         }
         let own = self.records.own_position;
-        let must_yield = self.is_newcomer && self.records.has_incumbent_behind(own);
+        // The margin is for a peer without a clock, whose step-down counts from its last round.
+        let is_young = context.stability.uptime(now) < handover_delay * 3 / 4;
+        let must_yield = self.is_newcomer && self.records.has_incumbent_behind(is_young);
         let records = &*self.records;
         let is_blocking = self.campaigns.is_blocking(now, records, &self.reachability);
         let is_one_way = self.reachability.poll_one_way(records);

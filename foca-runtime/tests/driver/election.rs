@@ -410,6 +410,25 @@ fn handover_to_a_newcomer_survives_leading_another_election() {
     assert_eq!(workers.leader().0, 2);
 }
 
+/// Rule: LEAD-6
+#[test]
+fn handover_to_a_newcomer_survives_a_new_token_for_another_election() {
+    for n in 0..2 {
+        let mut workers = Workers::sole_candidate();
+        let other = workers.members[n].handle.election(|member| member.is_me);
+        workers.add(EPOCH + 6_000);
+        for member in &workers.members[..2] {
+            member.handle.election(is_worker).step_down();
+        }
+        for _ in 0..600 {
+            workers.run(SECOND / 100);
+            let _ = other.leadership();
+        }
+        assert!(other.leadership().is_some());
+        assert_eq!(workers.leader().0, 2);
+    }
+}
+
 #[test]
 fn newcomer_with_a_slow_clock_yields_to_a_leader_that_once_stepped_down() {
     let mut workers = Workers::sole_candidate();
@@ -437,6 +456,22 @@ fn newcomer_yields_to_a_leader_whose_earlier_record_it_has_seen() {
     }
     workers.run(5 * SECOND);
     // The leader's record says that it has yielded, until its driver publishes the next one.
+    let leader = workers.leader();
+    workers.add(EPOCH - 60_000);
+    let mut others = Vec::from_iter(&mut workers.members[1..]);
+    workers.net.run(&mut others, SECOND);
+    workers.run(6 * SECOND);
+    assert_eq!(workers.leader(), leader);
+}
+
+/// Rule: LEAD-6
+#[test]
+fn newcomer_yields_to_a_leader_that_has_just_succeeded_itself() {
+    let mut workers = Workers::sole_candidate();
+    assert_eq!(workers.leader().0, 0);
+    workers.members[0].handle.step_down();
+    workers.run(5 * SECOND);
+    // As above, but the token stays the same.
     let leader = workers.leader();
     workers.add(EPOCH - 60_000);
     let mut others = Vec::from_iter(&mut workers.members[1..]);
