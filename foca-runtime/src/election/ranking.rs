@@ -84,7 +84,7 @@ impl<I: Addressable> Records<I> {
     /// Returns whether a peer behind this node may be a leader, and has not handed over to it.
     ///
     /// A peer that steps down leads no election for a handover delay. So if it leads while this
-    /// node `is_young`, it stepped down before this node started.
+    /// node `is_young`, any step-down that it has published predates this node's start.
     pub(crate) fn has_incumbent_behind(&self, is_young: bool) -> bool {
         self.peers.iter().any(|(addr, peer)| {
             Position::new(peer.rank, *addr) > self.own_position

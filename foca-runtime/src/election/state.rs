@@ -271,8 +271,8 @@ impl<I: Addressable> ElectionState<I> {
             Arc::make_mut(&mut self.records).own.demotions = demotions;
         }
         let own = self.records.own_position;
-        // The margin is for a peer without a clock, whose step-down counts from its last round.
-        let is_young = context.stability.uptime(now) < handover_delay * 3 / 4;
+        // The margin is for a peer without `Io::clock`, which dates its step-down too early.
+        let is_young = context.stability.uptime(now) < handover_delay / 4 * 3;
         let must_yield = self.is_newcomer && self.records.has_incumbent_behind(is_young);
         let records = &*self.records;
         let is_blocking = self.campaigns.is_blocking(now, records, &self.reachability);

@@ -424,8 +424,8 @@ fn handover_to_a_newcomer_survives_a_new_token_for_another_election() {
             workers.run(SECOND / 100);
             let _ = other.leadership();
         }
-        assert!(other.leadership().is_some());
-        assert_eq!(workers.leader().0, 2);
+        assert!(other.leadership().is_some(), "{n}");
+        assert_eq!(workers.leader().0, 2, "{n}");
     }
 }
 

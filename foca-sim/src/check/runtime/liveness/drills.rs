@@ -177,13 +177,15 @@ fn busy_leader(run: &mut Run<'_>, leader: u16) {
 }
 
 /// Withdraws the leader's candidacy for a while. Its successor must not wait for the rate limit.
-/// It is still the oldest member, so it must take over again, and the workload checks that its
-/// successor has stopped by then.
+/// Unless demoted, it is still the most senior, so it must take over again, and the workload checks
+/// that its successor has stopped by then.
 fn drain(run: &mut Run<'_>, leader: u16) {
     let limit = hands_over_within(run);
     // The leader of another election may have demoted it, which takes effect once it leads none.
-    let is_follower = |election| run.cluster.leaders_of(election) != [leader];
-    let may_be_demoted = run.cluster.world.elections_of(leader).any(is_follower);
+    let elections = run.cluster.world.elections_of(leader);
+    let may_be_demoted = elections
+        .flat_map(|election| run.cluster.leaders_of(election))
+        .any(|host| host != leader);
     run.cluster.retag(leader, false);
     if run.cluster.rng.below(4) > 0 {
         let gap = run.cluster.plan.config.handover_delay + scaled(run, SPREADS_WITHIN);
