@@ -6,6 +6,7 @@ use http::Uri;
 
 use crate::{Filter, Problem};
 
+#[derive(Default)]
 pub(crate) struct Params {
     /// Filters from the `tag` parameters. A member must match all of them.
     pub(crate) filters: Vec<Filter>,
@@ -14,10 +15,7 @@ pub(crate) struct Params {
 
 impl Params {
     pub(crate) fn from_uri(uri: &Uri) -> Result<Self, Problem> {
-        let mut query = Self {
-            filters: Vec::new(),
-            others: BTreeMap::new(),
-        };
+        let mut query = Self::default();
         for (key, value) in form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()) {
             if key == "tag" {
                 let filter = Filter::read(&value).map_err(Problem::bad_filter)?;

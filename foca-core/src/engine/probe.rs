@@ -23,11 +23,8 @@ impl<T: Types> Machine<T> {
             Some(Stage::Indirect { .. }) => self.fail_probe(now),
             Some(Stage::Acked(_)) => {
                 #[cfg(feature = "extensions")]
-                if let Some(probe) = self
-                    .detector
-                    .probe
-                    .as_ref()
-                    .filter(|probe| !probe.has_direct_ack)
+                if let Some(probe) = &self.detector.probe
+                    && !probe.has_direct_ack
                 {
                     self.last_relayed_probe = Some(probe.ping.target.clone());
                 }

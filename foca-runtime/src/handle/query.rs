@@ -206,22 +206,20 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
     ///
     /// Fails with [`QueryError::TooLong`] if the response is too large, and reports that failure to
     /// the sender.
-    pub fn respond(self, bytes: impl AsRef<[u8]>) -> Result<(), QueryError> {
-        let Self { mut reply, .. } = self;
-        let completed = reply.send(0, bytes.as_ref());
+    pub fn respond(mut self, bytes: impl AsRef<[u8]>) -> Result<(), QueryError> {
+        let completed = self.reply.send(0, bytes.as_ref());
         if let Err(error) = &completed {
-            let _ = reply.send(1, error.to_string().as_bytes());
+            let _ = self.reply.send(1, error.to_string().as_bytes());
         }
         completed
     }
 
     /// Sends an error response. The sender gets [`QueryError::Failed`] with `code` (0 becomes 1)
     /// and the first 1,024 bytes of `text`.
-    pub fn fail(self, code: u8, text: impl AsRef<[u8]>) {
-        let Self { mut reply, .. } = self;
+    pub fn fail(mut self, code: u8, text: impl AsRef<[u8]>) {
         let text = text.as_ref();
         let text = &text[..text.len().min(RESPONSE_BYTES_MAX)];
-        let _ = reply.send(code.max(1), text);
+        let _ = self.reply.send(code.max(1), text);
     }
 }
 
