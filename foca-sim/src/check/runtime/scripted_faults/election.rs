@@ -188,16 +188,18 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     run.faults.heal(&mut run.cluster, DRILL);
 }
 
-/// Restarts all processes, and lets the applications wait a long time before they first ask who the
-/// leader is. Checks that there is exactly one leader at that moment.
+/// Restarts all processes, and may let the applications wait a long time before they first ask who
+/// the leader is. Checks that there is exactly one leader at that moment, and that with correct
+/// clocks the oldest candidates lead.
 pub(super) fn cold_start(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
     for host in 0..nodes {
         run.cluster.crash(host);
     }
-    run.workload.jobs.is_suspended = true;
+    run.workload.jobs.is_suspended = run.cluster.rng.below(2) == 0;
     for host in 0..nodes {
-        let gap = run.random_time(SECOND / 5);
+        // Generations count milliseconds.
+        let gap = SECOND / 1_000 + run.random_time(SECOND / 5);
         run.advance(gap);
         run.cluster.start(host);
     }
@@ -207,6 +209,17 @@ pub(super) fn cold_start(run: &mut Run<'_>) {
     let leaders = run.cluster.leaders();
     if leaders.len() != 1 {
         let seen = format!("{leaders:?} run the first job");
-        run.cluster.violate(Invariant::FirstJob, seen);
+        return run.cluster.violate(Invariant::FirstJob, seen);
+    }
+    if run.cluster.plan.has(Feature::Jumps) || run.cluster.world.polls {
+        return;
+    }
+    for election in 0..run.cluster.world.elections.len() {
+        let oldest = run.cluster.candidates(election).into_iter().min();
+        let leaders = run.cluster.leaders_of(election);
+        if leaders.iter().any(|leader| Some(*leader) != oldest) {
+            let seen = format!("{leaders:?} lead election {election} instead of {oldest:?}");
+            run.cluster.violate(Invariant::Seniority, seen);
+        }
     }
 }
