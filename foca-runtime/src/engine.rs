@@ -283,7 +283,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             // Starts the periodic readiness check.
             self.node.readiness(now);
             let participants = observers.publisher.report_changes(&self.node);
-            let election = ElectionState::new(self.node.identity(), &self.stability, participants);
+            let election =
+                ElectionState::new(now, self.node.identity(), &self.stability, participants);
             observers.election = Some(Box::new(election));
         }
         self.update();

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use foca_core::State;
+use foca_core::{Instant, State};
 
+use crate::election::Context;
 use crate::election::member_key::MemberKey;
 use crate::election::record::Record;
 use crate::{Addressable, MemberView, View};
@@ -33,24 +34,29 @@ pub(crate) struct Participant<I> {
     /// The peer's view entry at the time that it published its fencing token. The peer's tags at
     /// that time determine which elections the token belongs to.
     token_holder: MemberView<I>,
-    /// Whether any record that this node has seen from the peer said that it had yielded. Leading
-    /// in another election clears that in the record, but does not undo the handover.
-    has_yielded: bool,
+    /// The arrival of the peer's first record, or `None` once it has yielded, which it may have
+    /// done for this node at any time since this node started.
+    known_since: Option<Instant>,
 }
 
 impl<I: Addressable> Participant<I> {
-    pub(crate) fn new(member: &MemberView<I>, record: Record, previous: Option<Self>) -> Self {
-        let had_yielded = |previous: &Self| previous.id == member.id && previous.has_yielded;
-        let has_yielded = record.has_yielded || previous.as_ref().is_some_and(had_yielded);
+    pub(crate) fn new(
+        now: Instant,
+        member: &MemberView<I>,
+        record: Record,
+        previous: Option<Self>,
+    ) -> Self {
+        let same = previous.as_ref().filter(|peer| peer.id == member.id);
+        let known_since = same.map_or(Some(now), |peer| peer.known_since);
         let previous = previous.filter(|previous| previous.record.token == record.token);
         let token_holder = previous.map_or_else(|| member.clone(), |peer| peer.token_holder);
         Self {
             id: member.id.clone(),
             rank: record.rank.max(member.id.generation()),
+            known_since: known_since.filter(|_| !record.has_yielded),
             record,
             is_suspect: member.state == State::Suspect,
             token_holder,
-            has_yielded,
         }
     }
 }
@@ -81,15 +87,16 @@ impl<I: Addressable> Records<I> {
             .chain([(self.own_position, &self.own)])
     }
 
-    /// Returns whether a peer behind this node may be a leader, and has not handed over to it.
+    /// Returns whether a peer behind this node may have led before it knew of this node.
     ///
-    /// A peer that steps down leads no election for a handover delay. So if it leads while this
-    /// node `is_young`, any step-down that it has published predates this node's start.
-    pub(crate) fn has_incumbent_behind(&self, is_young: bool) -> bool {
+    /// Such a record soon follows the peer's first one. A later one is for another election, which
+    /// the peer leads a handover delay after its start or step-down. The margin allows for latency.
+    pub(crate) fn has_incumbent_behind(&self, context: &Context<'_, I>) -> bool {
         self.peers.iter().any(|(addr, peer)| {
+            let since = peer.known_since.unwrap_or(context.stability.started_at);
             Position::new(peer.rank, *addr) > self.own_position
                 && peer.record.may_lead()
-                && (is_young || !peer.has_yielded)
+                && context.now.duration_since(since) < context.handover_delay / 4 * 3
         })
     }
 

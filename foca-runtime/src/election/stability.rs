@@ -3,13 +3,11 @@
 //! A node reports a leader only after its view has been stable for the handover delay. Every node
 //! tracks this from startup, so that its first election need not wait for the full delay.
 
-use std::time::Duration;
-
 use foca_core::Instant;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Stability {
-    started_at: Instant,
+    pub(crate) started_at: Instant,
     initial_generation: u64,
     /// Start of the current period in which the node has been ready without stalling.
     pub(crate) ready_since: Option<Instant>,
@@ -36,14 +34,10 @@ impl Stability {
         self.ready_since = is_ready.then(|| self.ready_since.unwrap_or(now));
     }
 
-    pub(crate) fn uptime(&self, now: Instant) -> Duration {
-        now.duration_since(self.started_at)
-    }
-
     /// Estimates the Unix time in milliseconds as the node's initial generation (its start time)
     /// plus the elapsed time. Reading the real clock would make simulations irreproducible.
     pub(crate) fn clock_millis(&self, now: Instant) -> u64 {
-        let elapsed = self.uptime(now).as_millis() as u64;
+        let elapsed = now.duration_since(self.started_at).as_millis() as u64;
         self.initial_generation.saturating_add(elapsed)
     }
 }

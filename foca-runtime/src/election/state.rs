@@ -55,6 +55,7 @@ pub(crate) struct ElectionState<I: Addressable> {
 /// Handlers for view changes.
 impl<I: Addressable> ElectionState<I> {
     pub(crate) fn new<'a>(
+        now: Instant,
         identity: &I,
         stability: &Stability,
         participants: impl Iterator<Item = (&'a MemberView<I>, String)>,
@@ -63,7 +64,7 @@ impl<I: Addressable> ElectionState<I> {
         I: 'a,
     {
         let peers = participants.filter_map(|(member, record)| {
-            let participant = Participant::new(member, Record::parse(&record)?, None);
+            let participant = Participant::new(now, member, Record::parse(&record)?, None);
             Some((MemberKey::new(&member.id), participant))
         });
         let addr = MemberKey::new(identity);
@@ -172,7 +173,7 @@ impl<I: Addressable> ElectionState<I> {
             let is_new = |known: &Participant<I>| known.record.token != record.token;
             let has_new_token =
                 known.as_ref().is_some_and(is_new) && record.token > self.records.own.token;
-            let participant = Participant::new(member, record, known);
+            let participant = Participant::new(now, member, record, known);
             Arc::make_mut(&mut self.records)
                 .peers
                 .insert(addr, participant);
@@ -271,9 +272,7 @@ impl<I: Addressable> ElectionState<I> {
             Arc::make_mut(&mut self.records).own.demotions = demotions;
         }
         let own = self.records.own_position;
-        // The margin is for a peer without `Io::clock`, which dates its step-down too early.
-        let is_young = context.stability.uptime(now) < handover_delay / 4 * 3;
-        let must_yield = self.is_newcomer && self.records.has_incumbent_behind(is_young);
+        let must_yield = self.is_newcomer && self.records.has_incumbent_behind(context);
         let records = &*self.records;
         let is_blocking = self.campaigns.is_blocking(now, records, &self.reachability);
         let is_one_way = self.reachability.poll_one_way(records);

@@ -121,6 +121,27 @@ fn leaders_of_two_zones_outlast_a_failure_of_the_link() {
     }
 }
 
+/// Rule: LEAD-6
+#[test]
+fn senior_member_that_is_ready_late_keeps_its_rank() {
+    let net = Net::new();
+    let [mut senior, mut junior] = [(0, "j"), (1, "js")].map(|(n, names)| {
+        net.start(n, EPOCH + u64::from(n) * 200, |node| {
+            let node = node.config(Config::lan()).seeds([0, 1].map(Net::addr));
+            node.tags([("in", names)])
+        })
+    });
+    let elections = [(&senior, 'j'), (&junior, 'j'), (&junior, 's')];
+    let elections = elections.map(|(member, name)| member.handle.election(is_in(name)));
+    let leads = |n: usize| elections[n].leadership().is_some();
+    net.run(&mut [&mut senior, &mut junior], SECOND / 2);
+    // A stall restarts the senior's delay, so the junior leads its other election first.
+    net.run(&mut [&mut junior], 3 * SECOND);
+    assert_eq!([1, 2].map(leads), [false, true]);
+    net.run(&mut [&mut senior, &mut junior], 6 * SECOND);
+    assert_eq!([0, 1, 2].map(leads), [true, false, true]);
+}
+
 /// Rule: LEAD-3, LEAD-7
 #[test]
 fn demotion_applies_only_to_the_elections_of_its_author() {
