@@ -95,7 +95,8 @@ invariants! {
     /// A leader that keeps its majority quorum is not interrupted by what happens to other members,
     /// by other elections, or by its own metadata changes.
     Tenure => "tenure";
-    /// An older member takes over when it becomes a candidate.
+    /// An older member takes over when it becomes a candidate, and the oldest leads after a cold
+    /// start.
     Seniority => "seniority";
     /// Without network faults or pauses, a member that has returned at another address is not
     /// reported as failed.
