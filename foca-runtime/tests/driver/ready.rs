@@ -32,6 +32,33 @@ fn with_anti_entropy(net: &Net, n: u16) -> Member {
 }
 
 #[test]
+fn ready_waits_for_a_large_value_at_twice_the_round_trip_of_the_preset() {
+    let mut missed = Vec::new();
+    for millis in (100..=250).step_by(10) {
+        let net = Net::new();
+        let start = |n| {
+            net.member_with(n, |config| {
+                let config = config.config(Config::lan()).seeds([Net::addr(0)]);
+                config.tags([("role", "web")])
+            })
+        };
+        let mut members = [0, 1, 2].map(start);
+        let large = "x".repeat(65_000);
+        members[1].handle.set_tag("large", &large).unwrap();
+        net.run(&mut members.each_mut(), 5 * SECOND);
+        net.set_latency(Duration::from_millis(millis));
+        let mut newcomer = start(3);
+        let [a, b, c] = members.each_mut();
+        until_ready(&net, &mut [a, b, c, &mut newcomer]);
+        let view = newcomer.handle.view();
+        if view.get(&Net::addr(1)).unwrap().tag("large") != large {
+            missed.push(millis);
+        }
+    }
+    assert_eq!(missed, [0; 0]);
+}
+
+#[test]
 fn ready_immediately_without_seeds() {
     let net = Net::new();
     let first = net.member(0);
