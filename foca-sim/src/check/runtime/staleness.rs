@@ -1,5 +1,7 @@
 //! The check that healthy members list each other with recent tags.
 
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::Instant;
@@ -20,6 +22,8 @@ pub(super) struct Staleness {
     pub(super) unlisted: Option<(u16, u16)>,
     /// Since when the healthy members have listed each other.
     pub(super) listed_since: Instant,
+    /// Since when each address has had each generation. A renewed identity starts without tags.
+    adopted_at: BTreeMap<(SocketAddr, u64), Instant>,
 }
 
 impl Staleness {
@@ -29,6 +33,7 @@ impl Staleness {
             limit: limit_for(cluster, cluster.load.writers.start),
             unlisted: None,
             listed_since: Instant::ZERO,
+            adopted_at: BTreeMap::new(),
         }
     }
 
@@ -65,7 +70,8 @@ impl Staleness {
                     continue;
                 };
                 let version = member.tag("version").parse::<usize>().ok();
-                let since = version.map_or(Some(&owner.started), |version| {
+                let adopted_at = self.adopted_at.entry((owner.addr, id.generation()));
+                let since = version.map_or(Some(&*adopted_at.or_insert(now)), |version| {
                     owner.replaced_at.get(version)
                 });
                 // A graceful leave flushes only the changes that were made before it.

@@ -58,7 +58,12 @@ pub(super) fn two_newcomers(run: &mut Run<'_>) {
 /// it becomes ready only after receiving the metadata tags of all members.
 pub(super) fn slow_join(run: &mut Run<'_>) {
     let host = spare_host(run, 0);
-    let latency = run.random_time(round_trip_max(&run.cluster.plan.config));
+    let plan = run.cluster.plan;
+    let mut latency_max = round_trip_max(&plan.config);
+    if run.cluster.world.regions > 1 {
+        latency_max = latency_max.saturating_sub(plan.between_regions);
+    }
+    let latency = run.random_time(latency_max);
     let link = Link {
         latency: latency..=latency + SECOND / 500,
         ..Link::default()
@@ -71,7 +76,7 @@ pub(super) fn slow_join(run: &mut Run<'_>) {
         cluster.processes[&host].is_ready
     });
     let known = tags_known(run, host);
-    let nodes = run.cluster.plan.nodes;
+    let nodes = plan.nodes;
     if known < nodes {
         let seen = format!("{host} is ready with the tags of {known} of {nodes} members");
         run.cluster.violate(Invariant::ReadyTags, seen);
