@@ -70,10 +70,10 @@ impl Staleness {
                     continue;
                 };
                 let version = member.tag("version").parse::<usize>().ok();
-                let adopted_at = self.adopted_at.entry((owner.addr, id.generation()));
-                let since = version.map_or(Some(&*adopted_at.or_insert(now)), |version| {
-                    owner.replaced_at.get(version)
-                });
+                let key = (owner.addr, id.generation());
+                let adopted_at = &*self.adopted_at.entry(key).or_insert(now);
+                let since =
+                    version.map_or(Some(adopted_at), |version| owner.replaced_at.get(version));
                 // A graceful leave flushes only the changes that were made before it.
                 let since = since.filter(|_| owner.leaving.is_none());
                 if since.is_some_and(|since| now > self.listed_since.max(*since) + *limit) {
