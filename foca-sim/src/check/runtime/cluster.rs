@@ -206,6 +206,7 @@ impl<'a> Cluster<'a> {
             bulk: String::new(),
             jobs: jobs.collect(),
             has_led: false,
+            rejected_at: None,
             updates: node.watch(),
             replicas: Replicas::default(),
             events: node.user_events(),

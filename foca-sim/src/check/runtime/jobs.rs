@@ -57,6 +57,7 @@ impl Jobs {
             return;
         }
         let named = job.named;
+        let now = cluster.now();
         let attempt = cluster.call(host, |process, node| {
             let job = process.jobs.get_mut(&index)?;
             let credentials = match &mut job.election {
@@ -82,6 +83,9 @@ impl Jobs {
                 (Write::Rejected(stored), Some(election)) => election.rejected(*stored),
                 (Write::Rejected(_), None) => node.step_down(),
                 (Write::Accepted | Write::SharedWith(_), _) => job.has_written = true,
+            }
+            if !job.has_written {
+                process.rejected_at = Some(now);
             }
             Some((token, write))
         });

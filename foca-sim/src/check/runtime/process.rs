@@ -103,6 +103,8 @@ pub(super) struct Process {
     /// The job of each election that the process has joined.
     pub(super) jobs: BTreeMap<usize, Job>,
     pub(super) has_led: bool,
+    /// When a store most recently rejected one of its tokens.
+    pub(super) rejected_at: Option<Instant>,
     pub(super) updates: Updates,
     pub(super) replicas: Replicas,
     pub(super) events: UserEvents<NodeId, u64>,

@@ -135,10 +135,14 @@ fn has_leader(
         .candidates(election)
         .into_iter()
         .partition(|host| healthy.contains(host));
-    // A member does not step down for one election while it leads another.
+    // A member does not step down for one election while it leads another, or is about to again
+    // after a rejection.
+    let config = &cluster.plan.config;
+    let is_recent = |at: Instant| cluster.now() < at + config.handover_delay + config.probe_period;
     let is_blocked = faulty.iter().any(|host| {
         let process = &cluster.processes[host];
-        process.leads_any() && !cluster.process_faults.is_paused(process.addr)
+        let leads = process.leads_any() || process.rejected_at.is_some_and(is_recent);
+        leads && !cluster.process_faults.is_paused(process.addr)
     });
     if near.len() < electorate.quorum || is_blocked && leaders.is_empty() {
         return true;
