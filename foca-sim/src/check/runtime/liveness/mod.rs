@@ -77,6 +77,8 @@ fn execute(run: &mut Run<'_>) {
     permanent_faults::end(run);
     // Drills start from a network without delayed datagrams.
     run.advance_to(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
+    // Any restarts still pending are for processes that another fault already restarted.
+    run.cluster.restarts_pending.clear();
     drills::run(run, &mut rng(2));
 }
 
