@@ -51,6 +51,11 @@ impl<I: Addressable> Campaigns<I> {
     ) {
         let addr = MemberKey::new(id);
         let rank = down_peer.and_then(|peer| peer.rank);
+        if down_peer.is_some_and(|peer| peer.was_isolated) {
+            for campaign in &mut self.0 {
+                campaign.demotions.cancel_deferred();
+            }
+        }
         let applies = |campaign: &&mut Campaign<I>| campaign.accepts(id) != Some(false);
         for campaign in self.0.iter_mut().filter(applies) {
             if campaign.has_quorum() {

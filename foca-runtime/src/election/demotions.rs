@@ -31,6 +31,10 @@ impl Demotions {
         self.deferred.push_back((now + MINORITY_WAIT, position));
     }
 
+    pub(crate) fn cancel_deferred(&mut self) {
+        self.deferred.clear();
+    }
+
     pub(crate) fn contains(&self, addr: MemberKey) -> bool {
         self.ranks.contains_key(&addr)
     }

@@ -18,6 +18,8 @@ pub(crate) struct DownPeer {
     members_before: usize,
     /// Lowest number of active members while the peer was down.
     members_during: usize,
+    /// Number of other down peers that have returned since.
+    returned: usize,
     /// Whether this node, rather than the peer, was cut off from a cluster of more than two
     /// members. The member counts alone can miss this, because an isolated node is slow to declare
     /// peers down and may reconnect before it has lost half of them.
@@ -69,6 +71,7 @@ impl<I: Identity> DownPeers<I> {
             rank,
             members_before,
             members_during: members,
+            returned: 0,
             was_isolated: is_isolated && members_before > 2,
         };
         self.absent.insert(peer.addr().clone(), down_peer);
@@ -88,8 +91,15 @@ impl<I: Identity> DownPeers<I> {
     /// Handles a peer that is active again: removes the record of its failure, and returns that
     /// record if the peer still has the same generation.
     pub(crate) fn on_up(&mut self, peer: &I) -> Option<DownPeer> {
-        let down_peer = self.absent.remove(peer.addr())?;
-        (down_peer.generation == peer.generation()).then_some(down_peer)
+        let is_same = |down_peer: &DownPeer| down_peer.generation == peer.generation();
+        let mut down_peer = self.absent.remove(peer.addr()).filter(is_same)?;
+        for other in self.absent.values_mut() {
+            other.returned += 1;
+        }
+        // Crashed members do not return, so more than had stayed show that we were cut off.
+        down_peer.was_isolated |=
+            down_peer.was_in_minority() && down_peer.returned >= down_peer.members_during;
+        Some(down_peer)
     }
 
     /// Drops the entries of peers that are no longer in the member table.

@@ -231,6 +231,34 @@ fn leader_is_demoted_soon_after_most_members_have_crashed() {
     assert_eq!(workers.leader().0, 1);
 }
 
+/// The leader does not demote a member that was no candidate when it was declared down.
+///
+/// Rule: LEAD-5
+#[test]
+fn minority_does_not_demote_the_majority_when_it_returns() {
+    for (count, minority) in [(3, &[2][..]), (5, &[3, 4])] {
+        let mut workers = Workers::start(count);
+        let majority = Vec::from_iter(0..minority[0]);
+        let set_role = |workers: &mut Workers, role, time| {
+            for n in minority {
+                let member = &workers.members[usize::from(*n)];
+                member.handle.set_tag("role", role).unwrap();
+            }
+            for _ in 0..time {
+                workers.run(SECOND);
+                workers.leaders();
+            }
+        };
+        set_role(&mut workers, "web", 3);
+        workers.net.cut(&majority, minority);
+        workers.run(50 * SECOND);
+        set_role(&mut workers, "worker", 5);
+        workers.net.heal();
+        workers.run(40 * SECOND);
+        assert_eq!(workers.leader().0, 0, "{count} members");
+    }
+}
+
 #[test]
 fn flaky_follower_does_not_unseat_the_leader() {
     for seconds in (6..30).step_by(4) {
