@@ -18,6 +18,9 @@ const LASTS_PERIODS: u32 = 40;
 /// Probe periods for which a cluster without faults must be stable before a drill.
 const STABLE_PERIODS: u32 = 6;
 
+/// The longest pause that a leader's pings of its quorum tolerate. Each waits for half of it.
+const QUORUM_PAUSE_MAX: Duration = Duration::from_secs(3);
+
 /// The time that one candidate takes to give up or take over, besides publishing that.
 const HANDOVER: Duration = Duration::from_secs(10);
 
@@ -45,7 +48,10 @@ pub(super) fn expect_recovery(run: &mut Run<'_>) -> Option<u16> {
     let plan = run.cluster.plan;
     // A demotion may be waiting for the rate limit.
     let delay = run.cluster.delay_max(run.cluster.load.writers.start);
-    let lasts = plan.config.probe_period * STABLE_PERIODS + delay;
+    let period = plan.config.probe_period;
+    // A ping that was lost during the faults interrupts its leader only when it times out.
+    let ping = period * 2 + run.cluster.pause_tolerance.min(QUORUM_PAUSE_MAX) / 2;
+    let lasts = ping.max(period * STABLE_PERIODS + delay);
     let has_recovered = expect(run, (0..plan.nodes).collect(), lasts, Instant::ZERO);
     run.workload.is_reliable = has_recovered;
     has_recovered.then(|| run.cluster.leaders()[0])
