@@ -218,6 +218,60 @@ fn rate_limit_is_never_exceeded() {
     }
 }
 
+/// Rule: ITEM-5
+#[test]
+fn local_broadcasts_wait_for_the_rate_limit() {
+    const COUNT: u16 = 100;
+    for config in on_both_wires(&Config::lan()) {
+        let mut fixture =
+            Fixture::with_broadcasts(&limited(&config, TIGHT), Policy::everything(), OTHERS)
+                .with_verified_peers();
+        advance(&mut fixture, seconds(30));
+        let start = fixture.now;
+        let mut log = Vec::new();
+        for n in 0..COUNT {
+            let item = [n.to_be_bytes(); 50].concat();
+            assert!(fixture.node.broadcast(fixture.now, &item).is_ok());
+            log.extend(advance(&mut fixture, millis(10)));
+        }
+        assert!(log[0].at == start && log[0].packet.header.message == Message::Broadcast);
+        assert!(fixture.node.stats().news_withheld > 0);
+        log.extend(advance(&mut fixture, seconds(60)));
+
+        let mut bytes = 0;
+        for sent in &log {
+            bytes += sent.bytes;
+            let elapsed = sent.at.duration_since(start).as_secs_f64();
+            let allowed = f64::from(TIGHT) * (1.0 + elapsed);
+            assert!(bytes as f64 <= allowed, "{bytes} bytes in {elapsed} s");
+        }
+        let items = log.iter().flat_map(|sent| &sent.packet.items);
+        assert_eq!(items.count(), usize::from(COUNT) * TRANSMISSIONS);
+    }
+}
+
+/// The application's broadcasts must not take each byte of budget before a gossip round can.
+/// Rule: ITEM-5
+#[test]
+fn local_broadcasts_do_not_starve_updates() {
+    for config in on_both_wires(&Config::lan()) {
+        let mut fixture =
+            Fixture::with_broadcasts(&limited(&config, TIGHT), Policy::everything(), OTHERS)
+                .with_verified_peers();
+        let failed = member(BACKLOG.start, 0, State::Down);
+        let mut log = Vec::new();
+        for n in 0..500_u16 {
+            if n == 300 {
+                fixture.node.merge(fixture.now, [failed]);
+            }
+            let item = [n.to_be_bytes(); 50].concat();
+            assert!(fixture.node.broadcast(fixture.now, &item).is_ok());
+            log.extend(advance(&mut fixture, millis(10)));
+        }
+        assert!(transmit_counts(&log).contains_key(&failed.id));
+    }
+}
+
 /// A rate limit of a little over two full datagrams per second.
 const TIGHT: u32 = 2_800;
 

@@ -80,6 +80,12 @@ mod tests {
         assert_fast_seed_passes(7_500_021, 65);
     }
 
+    /// A member queues nine broadcasts at once, and sends each to several members.
+    #[test]
+    fn local_broadcasts_stay_within_the_rate_limit() {
+        assert_fast_seed_passes(68_250_526, 39);
+    }
+
     #[test]
     fn thirty_seeds_violate_no_rule() {
         for seed in 1_000..1_030 {
