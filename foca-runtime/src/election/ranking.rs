@@ -92,11 +92,12 @@ impl<I: Addressable> Records<I> {
     /// Such a record soon follows the peer's first one. A later one is for another election, which
     /// the peer leads a handover delay after its start or step-down. The margin allows for latency.
     pub(crate) fn has_incumbent_behind(&self, context: &Context<'_, I>) -> bool {
+        let incumbent_window = context.handover_delay / 4 * 3;
         self.peers.iter().any(|(addr, peer)| {
             let since = peer.known_since.unwrap_or(context.stability.started_at);
             Position::new(peer.rank, *addr) > self.own_position
                 && peer.record.may_lead()
-                && context.now.duration_since(since) < context.handover_delay / 4 * 3
+                && context.now.duration_since(since) < incumbent_window
         })
     }
 
