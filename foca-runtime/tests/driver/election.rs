@@ -259,6 +259,22 @@ fn minority_does_not_demote_the_majority_when_it_returns() {
     }
 }
 
+/// The survivors cannot tell this from a partition in which they were the minority.
+///
+/// Rule: LEAD-5
+#[test]
+fn majority_that_pauses_together_keeps_its_seniority() {
+    for (count, paused) in [(3, 2), (5, 3), (7, 5)] {
+        let mut workers = Workers::start(count);
+        let survivors = &mut Vec::from_iter(&mut workers.members[paused..]);
+        workers.net.run(survivors, 50 * SECOND);
+        let interim = workers.members[paused].handle.leading(is_worker).unwrap();
+        workers.run(20 * SECOND);
+        let (leader, token) = workers.leader();
+        assert!(leader == 0 && token > interim, "{count} members: {leader}");
+    }
+}
+
 #[test]
 fn flaky_follower_does_not_unseat_the_leader() {
     for seconds in (6..30).step_by(4) {
