@@ -113,9 +113,9 @@ pub struct Settings {
     /// Bursts of up to one second's worth are allowed. At the limit:
     ///
     /// - Probes and acks are still sent, but carry no updates except a suspicion of their receiver
-    ///   (`news_withheld`).
-    /// - Gossip and custom broadcasts are delayed until they would leave half a second's worth of
-    ///   budget (`gossip_postponed`).
+    ///   (`news_withheld`). Leave notices are still sent too.
+    /// - Gossip is delayed until it would leave half a second's worth of budget
+    ///   (`gossip_postponed`). Meanwhile, a new custom broadcast is only queued (`news_withheld`).
     /// - Announces, responses to joining or down members, and anti-entropy messages are dropped
     ///   while the budget is below `datagram_bytes_max` (`datagrams_withheld`).
     ///

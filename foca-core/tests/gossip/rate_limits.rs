@@ -238,13 +238,7 @@ fn local_broadcasts_wait_for_the_rate_limit() {
         assert!(fixture.node.stats().news_withheld > 0);
         log.extend(advance(&mut fixture, seconds(60)));
 
-        let mut bytes = 0;
-        for sent in &log {
-            bytes += sent.bytes;
-            let elapsed = sent.at.duration_since(start).as_secs_f64();
-            let allowed = f64::from(TIGHT) * (1.0 + elapsed);
-            assert!(bytes as f64 <= allowed, "{bytes} bytes in {elapsed} s");
-        }
+        assert_within(&log, TIGHT.into(), TIGHT.into());
         let items = log.iter().flat_map(|sent| &sent.packet.items);
         assert_eq!(items.count(), usize::from(COUNT) * TRANSMISSIONS);
     }
@@ -349,6 +343,18 @@ fn suspect_notification_bypasses_rate_limit() {
         let sent = fixture.exchange(2, Message::Ping { number: 1 });
         assert_eq!(sent[0].members, []);
     }
+}
+
+/// Rule: SCALE-7
+#[test]
+fn leave_notices_bypass_rate_limit() {
+    let (mut fixture, _) = flooded(&Config::lan());
+    fixture.node.leave(fixture.now);
+    let log = advance(&mut fixture, millis(10));
+    let notices = log
+        .iter()
+        .filter(|sent| sent.is_gossip() && !sent.is_bare());
+    assert_eq!(notices.count(), usize::from(OTHERS));
 }
 
 /// A rate-limited node does not respond to `Announce`, and recovers two seconds after the flood
