@@ -230,6 +230,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     }
 
     /// Joins a cluster through the member at `to`. [`Event::Joined`] follows once a peer is active.
+    /// Repeat the call until then, because the request or its response may be lost.
     ///
     /// # Errors
     ///
@@ -290,6 +291,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
 
     /// Gossips a custom broadcast, if the policy returns
     /// [`Verdict::Spread`](crate::Verdict::Spread).
+    ///
+    /// `bytes_per_second_max` can delay it. Beyond `broadcasts_max`, pending broadcasts are dropped
+    /// and counted in `broadcasts_dropped`.
     ///
     /// # Errors
     ///

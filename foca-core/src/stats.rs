@@ -187,7 +187,7 @@ crate::counters! {
         pub news_known: u64,
         /// Gossip rounds delayed by `bytes_per_second_max`.
         pub gossip_postponed: u64,
-        /// Datagrams sent without pending updates or custom broadcasts, or skipped, because of
+        /// Datagrams sent without pending updates or custom broadcasts because of
         /// `bytes_per_second_max` or `gossip_burst_bytes_per_second`.
         pub news_withheld: u64,
         /// Low-priority datagrams (`Announce`, `Feed`, `Challenge`, `TurnUndead`, anti-entropy and

@@ -114,8 +114,8 @@ pub struct Settings {
     ///
     /// - Probes and acks are still sent, but carry no updates except a suspicion of their receiver
     ///   (`news_withheld`). Leave notices are still sent too.
-    /// - Gossip is delayed until it would leave half a second's worth of budget
-    ///   (`gossip_postponed`). Meanwhile, a new custom broadcast is only queued (`news_withheld`).
+    /// - Gossip and custom broadcasts are delayed until they would leave half a second's worth of
+    ///   budget (`gossip_postponed`).
     /// - Announces, responses to joining or down members, and anti-entropy messages are dropped
     ///   while the budget is below `datagram_bytes_max` (`datagrams_withheld`).
     ///

@@ -1,13 +1,9 @@
 //! Application commands: announce, broadcast, merge, and changes of identity or configuration.
 
-use alloc::vec::Vec;
-
-use crate::engine::outbox::Payload;
 use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::gossip::broadcasts::LENGTH_BYTES;
 use crate::gossip::leave_recipients::LeaveNotices;
-use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::membership::update_source::Source;
 use crate::wire::addressing::EnvelopeBytes;
 use crate::{
@@ -146,25 +142,8 @@ impl<T: Types> Machine<T> {
             return Ok(Accepted::Known);
         }
         self.resume_gossip(now);
-        for to in self.draw_interested() {
-            self.send_with(to, Message::Broadcast, Payload::Usual);
-        }
+        self.send_broadcasts();
         Ok(Accepted::Spread)
-    }
-
-    /// Picks up to `indirect_probes` random active members that want custom broadcasts.
-    fn draw_interested(&mut self) -> Vec<T::I> {
-        let table = self.members.table();
-        let policy = &self.policy;
-        let wanted = self.config.indirect_probes;
-        table
-            .draw_active(&mut self.random)
-            .take(wanted + DRAWS_EXTRA_MAX)
-            .map(|slot| &table[slot].member.id)
-            .filter(|id| policy.wants(id))
-            .take(wanted)
-            .cloned()
-            .collect()
     }
 
     /// Applies a member list from another node or from before a restart.

@@ -4,6 +4,7 @@
 use crate::engine::outbox::{Outgoing, Payload};
 use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
+use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::{Broadcasts, Instant, Message, State, Status};
 
 impl<T: Types> Machine<T> {
@@ -27,9 +28,11 @@ impl<T: Types> Machine<T> {
                 return;
             }
         }
+        self.gossip.has_backlog &= !self.gossip.broadcasts.is_empty();
+        let has_backlog = self.gossip.has_backlog;
         let every = match self.members.pace().gossip {
-            // Without periodic gossip, a leave still needs rounds to spread.
-            None if has_left => self.config.probe_period,
+            // Without periodic gossip, a leave and delayed broadcasts still need rounds.
+            None if has_left || has_backlog => self.config.probe_period,
             None => return self.schedule.stop(Timer::Gossip),
             Some(every) => every,
         };
@@ -39,7 +42,13 @@ impl<T: Types> Machine<T> {
         }
         let task = self.config.periodic_gossip;
         let wanted = task.map_or(self.config.indirect_probes, |task| task.members);
-        self.gossip_to(now, wanted);
+        // Updates go first, because a backlog leaves no budget for piggybacking them.
+        if !has_backlog || !self.members.updates().is_empty() {
+            self.gossip_to(now, wanted);
+        }
+        if has_backlog {
+            self.send_broadcasts();
+        }
     }
 
     /// Restarts the gossip timer if there is something to send. The timer keeps its previous offset
@@ -131,6 +140,33 @@ impl<T: Types> Machine<T> {
             let at = self.gossip.pacer.early_round();
             self.schedule.set(Timer::Gossip, at);
         }
+    }
+
+    /// Sends a `Broadcast` to up to `indirect_probes` random active members that want one.
+    pub(crate) fn send_broadcasts(&mut self) {
+        let table = self.members.table();
+        let wanted = self.config.indirect_probes;
+        let interested = table
+            .draw_active(&mut self.random)
+            .take(wanted + DRAWS_EXTRA_MAX)
+            .map(|slot| &table[slot].member.id)
+            .filter(|id| self.policy.wants(id));
+        for to in interested.take(wanted) {
+            let broadcast = Outgoing::new(to.clone(), Message::Broadcast);
+            self.outbox.push(broadcast, self.config.outbox_max);
+        }
+    }
+
+    /// Returns whether the rate limit delays a `Broadcast`. If so, gossip rounds follow as fast as
+    /// the limit allows until no broadcast is pending.
+    pub(crate) fn defer_broadcast(&mut self, now: Instant) -> bool {
+        let is_delayed = self.gossip.updates_allowed_at(now, &self.config) > now;
+        self.gossip.has_backlog |= is_delayed;
+        // During a leave, the timer paces the notices.
+        if self.gossip.has_backlog && self.local.status() == Status::Joined {
+            self.schedule.set(Timer::Gossip, now);
+        }
+        is_delayed
     }
 
     /// Queues a custom broadcast. Returns `false` if a queued one supersedes it.

@@ -22,6 +22,8 @@ pub(crate) struct Dissemination<K> {
     /// When a datagram last found room in `rate_limit`.
     had_room_at: Instant,
     pub(crate) broadcasts: BroadcastQueue<K>,
+    /// Whether `rate_limit` has delayed a `Broadcast` since `broadcasts` was last found empty.
+    pub(crate) has_backlog: bool,
     pub(crate) discovery: Discovery,
 }
 
@@ -32,6 +34,7 @@ impl<K: PartialOrd> Dissemination<K> {
             rate_limit: TokenBucket::new(config.bytes_per_second_max),
             had_room_at: Instant::ZERO,
             broadcasts: BroadcastQueue::new(),
+            has_backlog: false,
             discovery: Discovery::new(config),
         }
     }

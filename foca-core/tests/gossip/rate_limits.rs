@@ -235,7 +235,7 @@ fn local_broadcasts_wait_for_the_rate_limit() {
             log.extend(advance(&mut fixture, millis(10)));
         }
         assert!(log[0].at == start && log[0].packet.header.message == Message::Broadcast);
-        assert!(fixture.node.stats().news_withheld > 0);
+        assert!(fixture.node.stats().gossip_postponed > 0);
         log.extend(advance(&mut fixture, seconds(60)));
 
         assert_within(&log, TIGHT.into(), TIGHT.into());
@@ -244,11 +244,76 @@ fn local_broadcasts_wait_for_the_rate_limit() {
     }
 }
 
+/// Returns configurations with and without periodic gossip.
+fn with_and_without_rounds() -> impl Iterator<Item = Config> {
+    let presets = [Config::lan(), Config::simple()];
+    presets
+        .into_iter()
+        .flat_map(|config| on_both_wires(&config))
+}
+
+/// No other datagram has room for the longest broadcast, or seeks out the members that want it.
+/// Rule: ITEM-5
+#[test]
+fn delayed_broadcasts_reach_an_interested_member_at_the_rate_limit() {
+    const COUNT: u8 = 20;
+    for config in with_and_without_rounds() {
+        for (others, interested) in [(1, 1), (OTHERS, 1), (OTHERS, OTHERS)] {
+            let mut policy = Policy::everything();
+            policy.opted_out.extend((interested + 1..=others).map(id));
+            let mut fixture = Fixture::with_broadcasts(&limited(&config, TIGHT), policy, others)
+                .with_verified_peers();
+            advance(&mut fixture, seconds(30));
+            for n in 0..COUNT {
+                let mut item = vec![n; config.datagram_bytes_max];
+                while fixture.node.broadcast(fixture.now, &item).is_err() {
+                    item.pop();
+                }
+            }
+            // The limit allows two of them per second, and a round may repeat an item.
+            let log = advance(&mut fixture, seconds(COUNT.into()));
+            let items = log.iter().flat_map(|sent| &sent.packet.items);
+            let sent = BTreeSet::from_iter(items.map(|item| item[0]));
+            assert_eq!(sent.len(), usize::from(COUNT), "{interested} of {others}");
+            assert_within(&log, TIGHT.into(), TIGHT.into());
+        }
+    }
+}
+
+/// Rule: ITEM-5
+#[test]
+fn delayed_broadcasts_do_not_delay_a_leave() {
+    let config = limited(&Config::lan(), TIGHT);
+    let mut fixture =
+        Fixture::with_broadcasts(&config, Policy::everything(), 300).with_verified_peers();
+    for n in 0..5 {
+        assert!(fixture.node.broadcast(fixture.now, &[n; 1_000]).is_ok());
+    }
+    let start = fixture.now;
+    fixture.node.leave(start);
+    let log = advance(&mut fixture, millis(10));
+    let notices = log.iter().filter(|sent| sent.is_gossip());
+    let batches = BTreeSet::from_iter(notices.map(|sent| sent.at));
+    assert_eq!(batches, [0, 5, 10].map(|ms| start + millis(ms)).into());
+    assert_eq!(
+        log.iter()
+            .filter(|sent| sent.at == start + millis(5))
+            .count(),
+        128
+    );
+    assert_eq!(
+        log.iter()
+            .filter(|sent| sent.at == start + millis(10))
+            .count(),
+        300 - 256
+    );
+}
+
 /// The application's broadcasts must not take each byte of budget before a gossip round can.
 /// Rule: ITEM-5
 #[test]
 fn local_broadcasts_do_not_starve_updates() {
-    for config in on_both_wires(&Config::lan()) {
+    for config in with_and_without_rounds() {
         let mut fixture =
             Fixture::with_broadcasts(&limited(&config, TIGHT), Policy::everything(), OTHERS)
                 .with_verified_peers();
