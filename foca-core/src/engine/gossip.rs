@@ -88,14 +88,23 @@ impl<T: Types> Machine<T> {
     /// Gossips to `wanted` random members.
     fn gossip_to(&mut self, now: Instant, wanted: usize) {
         let down = self.count_down_among(wanted);
-        let table = self.members.table();
-        for slot in table.draw_active(&mut self.random).take(wanted - down) {
-            let to = table[slot].member.id.clone();
-            let gossip = Outgoing::new(to, Message::Gossip);
-            self.outbox.push(gossip, self.config.outbox_max);
-        }
+        self.send_to_random(&Message::Gossip, wanted - down);
         for to in self.draw_inactive(now, State::Down, down) {
             self.send_with(to, Message::Gossip, Payload::Usual);
+        }
+    }
+
+    /// Sends a message to up to `wanted` random active members that have a use for it.
+    fn send_to_random(&mut self, message: &Message<T::I>, wanted: usize) {
+        let table = self.members.table();
+        let receivers = table
+            .draw_active(&mut self.random)
+            .take(wanted.saturating_add(DRAWS_EXTRA_MAX))
+            .map(|slot| &table[slot].member.id)
+            .filter(|id| !matches!(message, Message::Broadcast) || self.policy.wants(id));
+        for to in receivers.take(wanted) {
+            let outgoing = Outgoing::new(to.clone(), message.clone());
+            self.outbox.push(outgoing, self.config.outbox_max);
         }
     }
 
@@ -142,19 +151,9 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Sends a `Broadcast` to up to `indirect_probes` random active members that want one.
+    /// Sends a `Broadcast` to up to `indirect_probes` members that want one.
     pub(crate) fn send_broadcasts(&mut self) {
-        let table = self.members.table();
-        let wanted = self.config.indirect_probes;
-        let interested = table
-            .draw_active(&mut self.random)
-            .take(wanted + DRAWS_EXTRA_MAX)
-            .map(|slot| &table[slot].member.id)
-            .filter(|id| self.policy.wants(id));
-        for to in interested.take(wanted) {
-            let broadcast = Outgoing::new(to.clone(), Message::Broadcast);
-            self.outbox.push(broadcast, self.config.outbox_max);
-        }
+        self.send_to_random(&Message::Broadcast, self.config.indirect_probes);
     }
 
     /// Returns whether the rate limit delays a `Broadcast`. If so, gossip rounds follow as fast as
@@ -162,8 +161,7 @@ impl<T: Types> Machine<T> {
     pub(crate) fn defer_broadcast(&mut self, now: Instant) -> bool {
         let is_delayed = self.gossip.updates_allowed_at(now, &self.config) > now;
         self.gossip.has_backlog |= is_delayed;
-        // During a leave, the timer paces the notices.
-        if self.gossip.has_backlog && self.local.status() == Status::Joined {
+        if self.gossip.has_backlog {
             self.schedule.set(Timer::Gossip, now);
         }
         is_delayed

@@ -276,5 +276,6 @@ impl<T: Types> Machine<T> {
         self.detector.abandon();
         self.sync.on_alone();
         self.gossip.discovery.on_alone(&self.config);
+        self.gossip.has_backlog = false;
     }
 }

@@ -280,33 +280,21 @@ fn delayed_broadcasts_reach_an_interested_member_at_the_rate_limit() {
     }
 }
 
+/// A leave needs the gossip timer and the budget for itself.
 /// Rule: ITEM-5
 #[test]
-fn delayed_broadcasts_do_not_delay_a_leave() {
-    let config = limited(&Config::lan(), TIGHT);
+fn leave_ends_the_rounds_for_delayed_broadcasts() {
+    let config = limited(&Config::lan(), 100 * TIGHT);
     let mut fixture =
-        Fixture::with_broadcasts(&config, Policy::everything(), 300).with_verified_peers();
-    for n in 0..5 {
+        Fixture::with_broadcasts(&config, Policy::everything(), OTHERS).with_verified_peers();
+    for n in 0..100 {
         assert!(fixture.node.broadcast(fixture.now, &[n; 1_000]).is_ok());
     }
-    let start = fixture.now;
-    fixture.node.leave(start);
-    let log = advance(&mut fixture, millis(10));
-    let notices = log.iter().filter(|sent| sent.is_gossip());
-    let batches = BTreeSet::from_iter(notices.map(|sent| sent.at));
-    assert_eq!(batches, [0, 5, 10].map(|ms| start + millis(ms)).into());
-    assert_eq!(
-        log.iter()
-            .filter(|sent| sent.at == start + millis(5))
-            .count(),
-        128
-    );
-    assert_eq!(
-        log.iter()
-            .filter(|sent| sent.at == start + millis(10))
-            .count(),
-        300 - 256
-    );
+    advance(&mut fixture, millis(10));
+    assert!(fixture.node.stats().gossip_postponed > 0);
+    fixture.node.leave(fixture.now);
+    let log = advance(&mut fixture, seconds(30));
+    assert!(!log.is_empty() && log.iter().all(Sent::is_gossip));
 }
 
 /// The application's broadcasts must not take each byte of budget before a gossip round can.
