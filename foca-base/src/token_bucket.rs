@@ -53,10 +53,12 @@ impl TokenBucket {
 
     /// Returns the bytes that may be sent now, or `usize::MAX` without a limit.
     pub fn available(&self, now: u64) -> usize {
-        match self.bytes_per_second {
-            Some(_) => usize::try_from(self.balance_at(now) / UNITS_PER_BYTE).unwrap_or(0),
-            None => usize::MAX,
+        if self.bytes_per_second.is_none() {
+            return usize::MAX;
         }
+        // Unsigned, because a signed 64-bit division is a separate routine on 32-bit processors.
+        let units = u64::try_from(self.balance_at(now)).unwrap_or(0);
+        (units / UNITS_PER_BYTE.unsigned_abs()) as usize
     }
 
     /// Returns when `bytes` will be available, or when the bucket will be full if `bytes` exceeds

@@ -72,6 +72,7 @@ impl Damping {
     /// once. Above that number, flap damping suppresses no further member.
     pub(crate) fn refuting_max(&self, members: usize) -> usize {
         let share = members.saturating_mul(self.percent_max.into()) / 100;
-        share.clamp(1, usize::from(self.watched_max) - 1)
+        // `clamp` would link the formatting for its panic into firmware.
+        share.min(usize::from(self.watched_max) - 1).max(1)
     }
 }

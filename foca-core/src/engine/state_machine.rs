@@ -182,8 +182,7 @@ impl<T: Types> Machine<T> {
             .members
             .next_deadline()
             .map(|(at, _)| (at, Timer::Member));
-        let all = [next, relay, member].into_iter().flatten();
-        all.min_by_key(|(at, _)| *at)
+        [next, relay, member].iter().flatten().min().copied()
     }
 
     /// Runs all expired timers.
