@@ -1,6 +1,7 @@
 //! The simulated cluster of a protocol check: processes, addresses and partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::time::Duration;
 
 use foca_codec::{CheckedEnvelope, PostcardCodec};
@@ -40,6 +41,8 @@ pub(crate) struct Cluster<'a> {
     /// Number of processes that have been started at each address.
     runs: BTreeMap<u16, u32>,
     processes_started: u32,
+    /// The greatest generation that a process lost by restarting at 0.
+    pub(crate) generation_lost: u32,
     /// Coverage counters of processes that have exited.
     coverage: Reached,
     mutate: &'a Mutate,
@@ -55,6 +58,7 @@ impl<'a> Cluster<'a> {
             moved: BTreeMap::new(),
             runs: BTreeMap::new(),
             processes_started: 0,
+            generation_lost: 0,
             coverage: Reached::default(),
             mutate,
         };
@@ -198,7 +202,7 @@ impl<'a> Cluster<'a> {
         match life {
             Life::Same => {}
             Life::Next => id.life += 1,
-            Life::First => id.life = 0,
+            Life::First => self.generation_lost = self.generation_lost.max(take(&mut id.life)),
         }
         // Without repeated announces to the seeds, members need their saved lists to find each
         // other.

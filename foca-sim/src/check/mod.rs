@@ -86,6 +86,19 @@ mod tests {
         assert_fast_seed_passes(68_250_526, 39);
     }
 
+    /// An insider has raised the generation to 458, and the member restarts at 0.
+    #[test]
+    fn member_renews_past_its_former_generation_on_foca2() {
+        let selection = Selection {
+            nodes: Some(3),
+            ..Selection::default()
+        };
+        let plan = Plan::new(68_270_599, NODES_MAX, &selection);
+        let outcome = run(&plan, &unmutated);
+        assert_eq!(outcome.violations, []);
+        assert!(outcome.healed_after > Some(heals_within(&plan.config, 3)));
+    }
+
     #[test]
     fn thirty_seeds_violate_no_rule() {
         for seed in 1_000..1_030 {

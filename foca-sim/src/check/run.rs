@@ -129,7 +129,8 @@ impl<'a> Run<'a> {
     fn all(&mut self) {
         self.inject_faults();
         FaultInjector::restore_network(&mut self.cluster);
-        let limit = time_limits::heals_within(&self.plan.config, self.plan.nodes);
+        let limit = time_limits::heals_within(&self.plan.config, self.plan.nodes)
+            + time_limits::outranks_within(&self.plan.config, self.cluster.generation_lost);
         self.healed_after = self.await_convergence(limit, None);
         if self.healed_after.is_some() {
             self.leave_one();

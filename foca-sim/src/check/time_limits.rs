@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_core::Config;
+use foca_core::{Config, Wire};
 
 use super::bad_datagrams::UNKNOWN_PEERS;
 
@@ -37,6 +37,15 @@ pub(crate) fn detects_within(config: &Config, nodes: u16) -> Duration {
     let decay = config.detector.decay.map_or(1, |decay| decay.factor.into());
     config.probe_period * (2 * u32::from(nodes) + 10)
         + config.suspicion.at(nodes.into()) * 2 * decay
+}
+
+/// Returns the extra time that a member needs after it restarts below `generation`. On
+/// `Wire::Foca2` no `TurnUndead` names that generation, so each gains only one.
+pub(crate) fn outranks_within(config: &Config, generation: u32) -> Duration {
+    match config.wire {
+        Wire::Native => Duration::ZERO,
+        Wire::Foca2 => config.probe_period * generation,
+    }
 }
 
 /// Returns how long views must stay converged to count as stable.
