@@ -13,19 +13,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the identity of this node.
     #[must_use]
     pub fn identity(&self) -> I {
-        self.shared().lock().engine.node.identity().clone()
+        self.with_node(|node| node.identity().clone())
     }
 
     /// Returns the [`cluster`](crate::NodeConfig::cluster) name, or an empty string if none is set.
     #[must_use]
     pub fn cluster(&self) -> String {
-        self.shared()
-            .lock()
-            .engine
-            .node
-            .encryption()
-            .cluster_name
-            .clone()
+        self.with_node(|node| node.encryption().cluster_name.clone())
     }
 
     /// Returns whether this node is [`ready`](Self::ready), or what it is waiting for.
@@ -57,12 +51,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// or is cut off from the cluster.
     #[must_use]
     pub fn unreachable_seeds(&self) -> Vec<String> {
-        self.shared()
-            .lock()
-            .engine
-            .node
-            .join_progress()
-            .unreachable_seeds()
+        self.with_node(|node| node.join_progress().unreachable_seeds())
     }
 
     /// Returns the most recent time at which an anti-entropy round found a peer with the same
@@ -133,7 +122,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the faults that last until an operator resolves them. They do not affect readiness.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
-        faults(&self.shared().lock().engine.node)
+        self.with_node(faults)
     }
 
     /// Returns the peers that did not acknowledge probes from this node, most recent failure first.

@@ -18,31 +18,20 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// [`view`](Self::view), they exclude this node and have no metadata.
     #[must_use]
     pub fn members(&self) -> Vec<Member<I>> {
-        self.shared()
-            .lock()
-            .engine
-            .node
-            .members()
-            .cloned()
-            .collect()
+        self.with_node(|node| node.members().cloned().collect())
     }
 
     /// Returns the number of active peers. Unlike a [`view`](Self::view), it excludes this node.
     #[must_use]
     pub fn members_count(&self) -> usize {
-        self.shared().lock().engine.node.members().len()
+        self.with_node(|node| node.members().len())
     }
 
     /// Returns the record of the peer at an address. [`View::get`](crate::View::get) also has its
     /// metadata.
     #[must_use]
     pub fn member(&self, addr: impl Into<I::Addr>) -> Option<Member<I>> {
-        self.shared()
-            .lock()
-            .engine
-            .node
-            .member(&addr.into())
-            .cloned()
+        self.with_node(|node| node.member(&addr.into()).cloned())
     }
 
     /// Returns the records of all known peers, including departed ones, for restoring with
@@ -50,13 +39,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// [`view`](Self::view).
     #[must_use]
     pub fn all_members(&self) -> Vec<Member<I>> {
-        self.shared()
-            .lock()
-            .engine
-            .node
-            .all_members()
-            .cloned()
-            .collect()
+        self.with_node(|node| node.all_members().cloned().collect())
     }
 
     /// Returns a stream of the protocol's events, which report every transition but no metadata.
@@ -136,7 +119,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// node had peers, those peers will report the node as failed.
     #[must_use]
     pub fn leave_recipients(&self) -> usize {
-        self.shared().lock().engine.node.leaving.recipients()
+        self.with_node(|node| node.leaving.recipients())
     }
 
     /// Stops the driver at its next poll, so that peers report this node as failed. To exit, use

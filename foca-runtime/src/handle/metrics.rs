@@ -76,7 +76,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the protocol counters.
     #[must_use]
     pub fn stats(&self) -> Stats {
-        self.shared().lock().engine.node.stats()
+        self.with_node(|node| node.stats())
     }
 
     /// Returns the driver counters.
@@ -111,7 +111,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the counters for metadata, user events and queries.
     #[must_use]
     pub fn meta_stats(&self) -> MetaStats {
-        self.shared().lock().engine.node.meta_stats()
+        self.with_node(|node| node.meta_stats())
     }
 }
 

@@ -26,6 +26,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::driver::shared::Shared;
+use crate::node::Node;
 use crate::{Addressable, NodeId};
 
 /// A cloneable handle to a running node.
@@ -68,6 +69,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
 
     pub(crate) fn shared(&self) -> &Shared<I, C, B> {
         &self.0
+    }
+
+    /// Reads from the node under its lock. Unlike a command, this does not wake the driver.
+    fn with_node<R>(&self, read: impl FnOnce(&Node<I, C, B>) -> R) -> R {
+        read(&self.0.lock().engine.node)
     }
 }
 

@@ -55,13 +55,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the address or name of every seed, with its status.
     #[must_use]
     pub fn seeds(&self) -> Vec<(String, SeedStatus)> {
-        self.shared().lock().engine.node.seeds()
+        self.with_node(|node| node.seeds())
     }
 
     /// Returns the protocol configuration.
     #[must_use]
     pub fn config(&self) -> Config {
-        self.shared().lock().engine.node.config().clone()
+        self.with_node(|node| node.config().clone())
     }
 
     /// Replaces the protocol configuration.
@@ -91,7 +91,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// Fails, without changing anything, if the secret is invalid.
     pub fn set_secret(&self, secret: impl Into<Secret>) -> Result<(), SecretError> {
-        let cluster = self.shared().lock().engine.node.encryption().cluster;
+        let cluster = self.with_node(|node| node.encryption().cluster);
         let keys = secret.into().keys(cluster)?;
         self.shared()
             .command(|state, now| state.engine.node.set_keys(now, keys))
