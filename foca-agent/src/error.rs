@@ -86,6 +86,22 @@ pub enum Failure {
 }
 
 impl Failure {
+    pub(crate) fn bad_address(argument: &'static str, text: &str, problem: impl ToString) -> Self {
+        Self::BadAddress {
+            argument,
+            text: text.to_owned(),
+            problem: problem.to_string(),
+        }
+    }
+
+    pub(crate) fn bad_seed(seed: &str, problem: impl ToString) -> Self {
+        Self::Seed {
+            // Escaped, so that the error stays on one line.
+            seed: seed.escape_debug().to_string(),
+            problem: problem.to_string(),
+        }
+    }
+
     /// Returns the process exit code for this error.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {

@@ -105,10 +105,8 @@ pub(crate) fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> 
         return srv::check("ADDR", text).map(|()| text.to_owned());
     }
     let seed = address::seed("ADDR", text)?;
-    seed.check(own).map_err(|error| Failure::Seed {
-        seed: text.escape_debug().to_string(),
-        problem: error.to_string(),
-    })?;
+    seed.check(own)
+        .map_err(|error| Failure::bad_seed(text, error))?;
     Ok(match seed.addr() {
         Some(addr) => NodeId::new(addr, 0).socket_addr().to_string(),
         None => seed.to_string(),

@@ -18,21 +18,13 @@ pub(crate) fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Fa
         } else {
             "expected IP:PORT, such as 127.0.0.1:8000 or [::1]:8000"
         };
-        Failure::BadAddress {
-            argument,
-            text: text.to_owned(),
-            problem: problem.to_owned(),
-        }
+        Failure::bad_address(argument, text, problem)
     })
 }
 
 /// Parses a seed address, whose port is optional.
 pub(crate) fn seed(argument: &'static str, text: &str) -> Result<Seed, Failure> {
-    Seed::with_default_port(text).map_err(|error| Failure::BadAddress {
-        argument,
-        text: text.to_owned(),
-        problem: error.to_string(),
-    })
+    Seed::with_default_port(text).map_err(|error| Failure::bad_address(argument, text, error))
 }
 
 /// Converts an address error into a `Failure`, which names the command-line `argument` if its value
@@ -41,22 +33,14 @@ pub(crate) fn invalid(argument: &'static str, error: AddressError) -> Failure {
     let AddressError::Invalid { text, problem } = error else {
         return unusable(error);
     };
-    Failure::BadAddress {
-        argument,
-        text,
-        problem,
-    }
+    Failure::bad_address(argument, &text, problem)
 }
 
 /// Converts an error from validating or detecting an address into a `Failure`. An error about the
 /// advertised address gets a remedy.
 pub(crate) fn unusable(error: AddressError) -> Failure {
     if let AddressError::Seed { seed, error } = error {
-        return Failure::Seed {
-            // Escaped, so that the error stays on one line.
-            seed: seed.to_string().escape_debug().to_string(),
-            problem: error.to_string(),
-        };
+        return Failure::bad_seed(&seed.to_string(), error);
     }
     let hint = if matches!(
         error,

@@ -33,17 +33,13 @@ const SLOW_TARGET_WAIT: Duration = Duration::from_secs(1);
 /// the seed could then never be resolved.
 pub(crate) fn check(argument: &'static str, seed: &str) -> Result<(), Failure> {
     if !is_valid_name(seed.strip_prefix(PREFIX).unwrap_or(seed)) {
-        return Err(Failure::BadAddress {
-            argument,
-            text: seed.to_owned(),
-            problem: format!(
-                "expected a name without a port, such as {PREFIX}_gossip._udp.example.com"
-            ),
-        });
+        let problem =
+            format!("expected a name without a port, such as {PREFIX}_gossip._udp.example.com");
+        return Err(Failure::bad_address(argument, seed, problem));
     }
     // An empty list of servers is not fatal, because DHCP may still fill it.
     match Client::from_system() {
-        Err(error) if !may_appear_later(&error) => Err(unresolvable(seed, &error)),
+        Err(error) if !may_appear_later(&error) => Err(Failure::bad_seed(seed, error)),
         _ => Ok(()),
     }
 }
@@ -52,16 +48,9 @@ pub(crate) fn check(argument: &'static str, seed: &str) -> Result<(), Failure> {
 /// [`check`] tolerates.
 pub(crate) fn require_config(seeds: &[String]) -> Result<(), Failure> {
     if let Some(seed) = seeds.iter().find(|seed| seed.starts_with(PREFIX)) {
-        Client::from_system().map_err(|error| unresolvable(seed, &error))?;
+        Client::from_system().map_err(|error| Failure::bad_seed(seed, error))?;
     }
     Ok(())
-}
-
-fn unresolvable(seed: &str, error: &io::Error) -> Failure {
-    Failure::Seed {
-        seed: seed.to_owned(),
-        problem: error.to_string(),
-    }
 }
 
 /// Returns whether `error` means that a resolver manager may not have written `resolv.conf` yet.
