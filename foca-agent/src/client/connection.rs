@@ -52,25 +52,18 @@ impl Agent {
                 _ => path.display().to_string(),
             });
         }
-        let SocketScan {
-            mut listening,
-            denied,
-        } = found;
-        listening.sort();
-        match (listening.pop(), &listening[..]) {
-            (None, _) => Err(match denied {
+        found.listening.sort();
+        match &found.listening[..] {
+            [] => Err(match found.denied {
                 Some(path) => permission_denied(&path),
                 None => Failure::NoAgent(format!(
                     "no agent found in {}; use --agent if its socket is elsewhere",
                     searched.join(", ")
                 )),
             }),
-            (Some(only), []) => Ok(Self::new(only)),
-            (Some(last), others) => {
-                let paths = others
-                    .iter()
-                    .chain([&last])
-                    .map(|path| path.display().to_string());
+            [only] => Ok(Self::new(only.clone())),
+            several => {
+                let paths = several.iter().map(|path| path.display().to_string());
                 let paths: Vec<String> = paths.collect();
                 Err(Failure::NoAgent(format!(
                     "choose one of several agents with --agent or {AGENT_ENV_VAR}: {}",
