@@ -73,13 +73,10 @@ impl<'a> Selector<'a> {
     }
 
     /// Returns the first name or address in the selector that matches none of `members`.
-    pub(crate) fn first_unknown_name<'m>(
-        &self,
-        members: impl Iterator<Item = (&'m str, &'m str)> + Clone,
-    ) -> Option<&'a str> {
+    pub(crate) fn first_unknown_name(&self, members: &[Member]) -> Option<&'a str> {
         let is_known = |arg: &str| {
-            let mut members = members.clone();
-            members.any(|(name, addr)| is_name_of(arg, name, addr))
+            let is_named = |member: &Member| is_name_of(arg, &member.name, &member.addr);
+            members.iter().any(is_named)
         };
         self.names.iter().copied().find(|arg| !is_known(arg))
     }

@@ -39,11 +39,7 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     };
     let text = agent.request_text(&selector.route("/v1/members", states), "")?;
     let mut list: MemberList = parse(&text)?;
-    let known = list
-        .members
-        .iter()
-        .map(|member| (&*member.name, &*member.addr));
-    if let Some(word) = selector.first_unknown_name(known) {
+    if let Some(word) = selector.first_unknown_name(&list.members) {
         return Err(Failure::WhichMember(match includes_left {
             _ if !selector.filters.is_empty() => {
                 format!("{} and has such tags", unknown_name(word))
