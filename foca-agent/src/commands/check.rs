@@ -65,12 +65,10 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
             }
         }
     }
-    let keys = secret
-        .map(|secret| secret.keys(policy.cluster()))
-        .transpose();
-    let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
-    let sealed = match (keys.as_deref(), policy.source()) {
-        (Some(keys), Some(source)) => {
+    let sealed = match (secret, policy.source()) {
+        (Some(secret), Some(source)) => {
+            let keys = secret.keys(policy.cluster());
+            let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
             let ids: Vec<String> = keys.iter().map(|key| key.id().to_string()).collect();
             format!("# key {}, from {source}\n", ids.join(", "))
         }
