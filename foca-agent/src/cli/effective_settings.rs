@@ -1,6 +1,6 @@
 //! The effective options of `run` as strings, for `--check` and for detecting changes on reload.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::{Map, Value};
@@ -56,13 +56,10 @@ impl Settings {
 
     /// Returns the keys whose values differ between `self` and `other`, in sorted order.
     pub(crate) fn changed<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
-        let lacks = |settings: &Self, setting: &Setting| !settings.0.contains(setting);
-        let ours = self.0.iter().filter(|setting| lacks(other, setting));
-        let theirs = other.0.iter().filter(|setting| lacks(self, setting));
-        let mut keys: Vec<&str> = ours.chain(theirs).map(|setting| &*setting.key).collect();
-        keys.sort_unstable();
-        keys.dedup();
-        keys
+        let all = self.0.iter().chain(&other.0);
+        let changed = all.filter(|setting| self.0.contains(setting) != other.0.contains(setting));
+        let keys: BTreeSet<&str> = changed.map(|setting| &*setting.key).collect();
+        keys.into_iter().collect()
     }
 
     /// Renders the settings and `tags` as an equivalent config file.
