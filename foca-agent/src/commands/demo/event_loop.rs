@@ -66,11 +66,6 @@ impl EventLoop {
         self.show(&heading(&self.timeline))
     }
 
-    /// Prints lines below the demo's other output.
-    pub(crate) fn print(&self, lines: &[String]) -> Result<(), Failure> {
-        lines.iter().try_for_each(|line| put(&format!("{line}\n")))
-    }
-
     /// Prints the member table if output is line by line. The redrawn display already includes it.
     pub(crate) fn print_table(&mut self) -> Result<(), Failure> {
         let rows = self.rows();
@@ -124,10 +119,8 @@ impl EventLoop {
                 return Ok(true);
             }
             tokio::select! {
-                observation = self.observations.recv() => {
-                    if let Some(observation) = observation {
-                        self.observe(&observation)?;
-                    }
+                Some(observation) = self.observations.recv() => {
+                    self.observe(&observation)?;
                     self.observe_all()?;
                 }
                 _ = frames.tick() => {

@@ -11,6 +11,7 @@ use crate::commands::demo::summary::summary;
 use crate::commands::demo::terminal::Frame;
 use crate::commands::demo::timeline::{LINES_PER_KIND_MAX, Step};
 use crate::daemon::signals::Signals;
+use crate::util::stdout::put;
 use crate::{DemoOptions, Failure};
 
 /// Timeout for all members to join. Without packet loss, joining takes less than a second.
@@ -45,9 +46,8 @@ pub async fn demo(options: &DemoOptions) -> Result<(), Failure> {
     kill(&mut demo).await?;
     restart(&mut demo).await?;
     leave(&mut demo).await?;
-    let mut lines = vec![String::new()];
-    lines.extend(summary(&demo.timeline, sent_per_s));
-    demo.print(&lines)
+    let lines = summary(&demo.timeline, sent_per_s);
+    put(&format!("\n{}\n", lines.join("\n")))
 }
 
 async fn join(demo: &mut EventLoop) -> Result<(), Failure> {
