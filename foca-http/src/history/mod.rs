@@ -134,10 +134,7 @@ impl Tags {
 fn push_pair(packed: &mut String, key: &str, value: &str) {
     for part in [key, value] {
         // No information is lost, because the JSON output replaces NUL anyway.
-        packed.extend(part.chars().map(|char| match char {
-            TERMINATOR => char::REPLACEMENT_CHARACTER,
-            char => char,
-        }));
+        packed.push_str(&part.replace(TERMINATOR, "\u{fffd}"));
         packed.push(TERMINATOR);
     }
 }

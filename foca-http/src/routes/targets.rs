@@ -88,14 +88,7 @@ fn group<I: Addressable>(member: &MemberView<I>, source: &TargetSource) -> Optio
     ];
     let own = own.map(|(key, value)| (format!("__meta_foca_{key}"), value));
     let tags = member.iter_tags().map(|(key, value)| {
-        let allowed = |char: char| {
-            if char.is_ascii_alphanumeric() {
-                char
-            } else {
-                '_'
-            }
-        };
-        let key: String = key.chars().map(allowed).collect();
+        let key = key.replace(|char: char| !char.is_ascii_alphanumeric(), "_");
         (format!("__meta_foca_tag_{key}"), value.to_owned())
     });
     (!target.is_empty()).then(|| Group {
