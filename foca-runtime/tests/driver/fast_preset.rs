@@ -102,8 +102,16 @@ fn candidacy_that_comes_with_a_large_change_waits_for_it_to_spread() {
     let net = Net::new();
     net.set_latency(Duration::from_millis(20));
     let mut members = start(&net, &Config::fast());
+    // Among three members, the change would spread within the usual delay.
+    members.extend((3..18).map(|n| {
+        net.member_with(n, |node| {
+            let node = node.config(Config::fast()).seeds([Net::addr(0)]);
+            node.tags([("role", "web")])
+        })
+    }));
+    run(&net, &mut members, 2 * SECOND);
     let is_worker = |peer: &MemberView| peer.tag("role") == "worker";
-    let elections = members
+    let elections = members[..3]
         .iter()
         .map(|member| member.handle.election(is_worker));
     let elections = Vec::from_iter(elections);
