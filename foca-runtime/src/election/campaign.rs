@@ -242,3 +242,45 @@ impl<I: Addressable> Campaign<I> {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::NodeId;
+
+    /// Adds a campaign whose filter has run.
+    fn read(campaigns: &mut Vec<Campaign<NodeId>>, id: &CampaignId) {
+        let index = Campaign::find(campaigns, id);
+        let member = NodeId::new(([127, 0, 0, 1], 7946).into(), 1);
+        let candidacies = &mut campaigns[index].candidacies;
+        candidacies.insert(MemberKey::new(&member), (member, true));
+    }
+
+    #[test]
+    fn election_that_is_created_for_each_call_keeps_one_campaign() {
+        let mut campaigns = Vec::new();
+        for _ in 0..3 {
+            read(&mut campaigns, &CampaignId::new());
+            read(&mut campaigns, &CampaignId::new());
+        }
+        assert_eq!(campaigns.len(), 2);
+    }
+
+    #[test]
+    fn elections_from_one_line_that_exist_together_have_a_campaign_each() {
+        let mut campaigns = Vec::new();
+        let ids = [(); 3].map(|()| CampaignId::new());
+        for id in ids.iter().chain(&ids) {
+            read(&mut campaigns, id);
+        }
+        assert_eq!(campaigns.len(), 3);
+    }
+
+    #[test]
+    fn dropped_election_that_was_never_read_leaves_no_campaign() {
+        let mut campaigns = Vec::new();
+        Campaign::find(&mut campaigns, &CampaignId::new());
+        read(&mut campaigns, &CampaignId::new());
+        assert_eq!(campaigns.len(), 1);
+    }
+}

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Config, MemberView};
+use foca_runtime::{Config, Identity as _, MemberView};
 
 use crate::sim::{Member, Net};
 use crate::termination::now_or_never;
@@ -604,4 +604,107 @@ fn record_does_not_hide_a_map_that_counts_as_tags() {
     net.run(&mut [&mut member], 3 * SECOND);
     assert_eq!(member.handle.leading(is_worker), Some(1));
     assert_eq!(member.handle.view().me().unwrap().meta(), Some(&map));
+}
+
+/// The filter runs without the lock, so another thread can step down meanwhile.
+#[test]
+fn step_down_during_the_filter_withholds_the_token() {
+    let mut workers = Workers::start(2);
+    let node = workers.members[0].handle.clone();
+    let election = node.election(is_worker);
+    let token = node.leading(|member| {
+        if member.is_me {
+            election.step_down();
+        }
+        is_worker(member)
+    });
+    assert_eq!(token, None);
+    workers.run(3 * SECOND);
+    assert_eq!(workers.leader().0, 1);
+}
+
+/// Rule: LEAD-5
+#[test]
+fn graceful_leaves_do_not_put_the_leader_in_a_minority() {
+    let mut workers = Workers::start(7);
+    workers.members.pop();
+    workers.run(10 * SECOND);
+    for leaver in 3..6 {
+        workers.members[leaver].handle.leave();
+        workers.run(SECOND);
+    }
+    let others = &mut Vec::from_iter(&mut workers.members[1..]);
+    workers.net.run(others, 15 * SECOND);
+    others[0].handle.leading(is_worker).unwrap();
+    for _ in 0..100 {
+        workers.run(SECOND / 10);
+        assert_eq!(workers.leader().0, 1);
+    }
+}
+
+/// Rule: LEAD-5
+#[test]
+fn former_leader_stops_when_it_sees_the_other_side_of_a_partition() {
+    let mut workers = Workers::start(3);
+    let former = workers.members[0].handle.clone();
+    workers.set_isolated(0, true);
+    workers.run(40 * SECOND);
+    assert_eq!((former.members_count(), workers.leaders().len()), (0, 2));
+    workers.set_isolated(0, false);
+    let members = &mut Vec::from_iter(&mut workers.members);
+    workers
+        .net
+        .run_until(members, 20 * SECOND, |_| former.members_count() > 0);
+    assert_eq!(workers.leader().0, 1);
+}
+
+/// The follower is back before the member count shows that it was the one cut off.
+///
+/// Rule: LEAD-5
+#[test]
+fn briefly_isolated_follower_does_not_demote_the_leader() {
+    let mut workers = Workers::start(12);
+    let follower = workers.members[11].handle.clone();
+    workers.net.cut(&[11], &Vec::from_iter(0..11));
+    let members = &mut Vec::from_iter(&mut workers.members);
+    workers
+        .net
+        .run_until(members, 90 * SECOND, |_| follower.members_count() < 11);
+    assert!(follower.members_count() > 6);
+    // The order of the probes decides who is down first, so that peer is made the leader.
+    let is_down = |n: &u16| !follower.member(Net::addr(*n)).unwrap().state.is_active();
+    let leader = (0..11).find(is_down).unwrap();
+    let pair = [leader, 11];
+    let elections = pair.map(|n| {
+        let node = &workers.members[usize::from(n)].handle;
+        node.election(move |peer| pair.map(Net::addr).contains(peer.id.addr()))
+    });
+    let leads = || {
+        elections
+            .each_ref()
+            .map(|election| election.leadership().is_some())
+    };
+    workers.run(3 * SECOND);
+    assert_eq!(leads(), [true, true]);
+    workers.net.heal();
+    workers.run(20 * SECOND);
+    assert_eq!(leads(), [true, false]);
+}
+
+/// Rule: LEAD-6
+#[test]
+fn step_down_goes_behind_peers_that_are_down() {
+    let mut workers = Workers::start(3);
+    // Raises the rank of member 2 above all generations.
+    for n in [1, 2] {
+        workers.members[n].handle.election(is_worker).step_down();
+        workers.run(3 * SECOND);
+    }
+    workers.net.cut(&[0], &[1, 2]);
+    workers.run(30 * SECOND);
+    workers.members[0].handle.election(is_worker).step_down();
+    workers.members[1].handle.election(is_worker).step_down();
+    workers.net.heal();
+    workers.run(30 * SECOND);
+    assert_eq!(workers.leader().0, 2);
 }

@@ -277,3 +277,94 @@ fn temporary_handle_is_no_second_election() {
     cluster.keep_leading(&[], 12 * SECOND);
     assert_eq!(cluster.leaders(), [('j', 1)]);
 }
+
+/// Rule: LEAD-7
+#[test]
+fn election_that_was_never_read_does_not_delay_a_step_down() {
+    let mut cluster = Cluster::start(&["j"; 5], &[('j', 3)], Duration::ZERO);
+    let _unread = cluster.members[0].handle.election(is_in('j'));
+    cluster.net.cut(&[0], &[2, 3, 4]);
+    cluster.keep_leading(&[], 12 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 1)]);
+}
+
+/// Rule: LEAD-7
+#[test]
+fn leader_that_only_polls_does_not_step_down_for_another_election() {
+    let mut cluster = Cluster::start(&["js", "js", "s", "j", "j"], &[('s', 2)], Duration::ZERO);
+    let node = cluster.members[0].handle.clone();
+    cluster.net.cut(&[0], &[1, 2]);
+    for second in 0..15 {
+        assert!(node.leading(is_in('j')).is_some(), "after {second} s");
+        cluster.keep_leading(&[], SECOND);
+    }
+}
+
+/// Rule: LEAD-7
+#[test]
+fn sleeping_leader_does_not_take_a_senior_of_another_election_for_its_successor() {
+    let members = ["x", "js", "js", "js", "j", "j"];
+    let mut cluster = Cluster::start(&members, &[('j', 3), ('s', 2)], Duration::ZERO);
+    assert!(cluster.members[0].handle.leading(is_in('x')).is_some());
+    cluster.run(SECOND);
+    cluster.net.cut(&[1], &[2, 3]);
+    for _ in 0..15 {
+        let (_, _, shard) = &cluster.elections[1];
+        let _ = shard.leadership();
+        cluster.run(SECOND);
+    }
+    assert_eq!(cluster.leaders(), [('j', 1)]);
+}
+
+/// Rule: LEAD-7, LEAD-9
+#[test]
+fn one_way_links_do_not_unseat_the_leader_of_another_election() {
+    let members = ["jx", "j", "j", "j", "j"];
+    let mut cluster = Cluster::start(&members, &[('j', 3), ('x', 1)], Duration::ZERO);
+    cluster.net.cut_one_way(&[0], &[1, 2, 3]);
+    cluster.net.cut_one_way(&[4], &[0]);
+    cluster.keep_leading(&[('x', 0)], 25 * SECOND);
+    assert_eq!(cluster.members[0].handle.identity().generation(), EPOCH);
+}
+
+/// Rule: LEAD-11
+#[test]
+fn token_of_a_disjoint_election_does_not_end_a_term() {
+    let members = ["a", "a", "b", "b"];
+    let mut cluster = Cluster::start(&members, &[('a', 2), ('b', 2)], Duration::ZERO);
+    let term = cluster.elections[0].2.leadership().unwrap();
+    cluster.elections[2].2.rejected(2 * EPOCH);
+    cluster.keep_leading(&[('a', 0)], 4 * SECOND);
+    assert_eq!(cluster.elections[0].2.leadership(), Some(term));
+}
+
+/// Rule: LEAD-6
+#[test]
+fn leader_does_not_step_down_for_a_quorum_that_it_suspects() {
+    let mut cluster = Cluster::start(&["j"; 2], &[('j', 2)], 40 * SECOND);
+    cluster.paused = vec![1];
+    cluster.keep_leading(&[], 15 * SECOND);
+    cluster.paused.clear();
+    cluster.keep_leading(&[], 10 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 0)]);
+}
+
+/// Rule: LEAD-8
+#[test]
+fn leader_that_reaches_its_quorum_only_through_relays_steps_down() {
+    let members = ["j", "j", "j", "", ""];
+    let mut cluster = Cluster::start(&members, &[('j', 2)], Duration::ZERO);
+    cluster.net.cut(&[0], &[1, 2]);
+    cluster.keep_leading(&[], 12 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 1)]);
+}
+
+/// Version 0.1.0 publishes no election record, and cannot be pinged.
+#[test]
+fn candidate_without_a_record_counts_towards_the_quorum() {
+    let mut cluster = Cluster::start(&["j", "j", "", ""], &[('j', 2)], Duration::ZERO);
+    cluster.members[2].handle.set_tag("in", "j").unwrap();
+    cluster.keep_leading(&[('j', 0)], 3 * SECOND);
+    cluster.net.cut(&[0], &[1]);
+    cluster.keep_leading(&[('j', 0)], 15 * SECOND);
+}
