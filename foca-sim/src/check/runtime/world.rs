@@ -46,11 +46,7 @@ impl World {
     pub(super) fn draw(plan: &Plan, may_poll: bool) -> Self {
         let rng = &mut Dice::new(plan.seed).aside(u64::MAX - 16);
         let polls = rng.below(4) == 0 && may_poll;
-        let count = if polls {
-            1
-        } else {
-            draw(rng, &[1, 1, 2, 2, 3])
-        };
+        let count = draw(rng, &[1, 1, 2, 2, 3]);
         let are_disjoint = rng.below(2) == 0;
         let mut free = shuffled(rng, 0..plan.nodes);
         let mut elections = Vec::new();

@@ -68,11 +68,12 @@ pub(super) fn stray_writer(run: &mut Run<'_>) {
     let token = run.cluster.clock_millis() + ahead;
     let store = run.workload.jobs.stores.entry(MAIN).or_default();
     store.stray_write(token);
-    // A rejection in one election must not interrupt the others.
+    // A rejection in one election must not interrupt the others, unless `step_down` reports it.
     for election in 1..run.cluster.world.elections.len() {
         let world = &run.cluster.world;
         let leader = run.cluster.leaders_of(election).into_iter();
-        let leader = leader.filter(|_| world.elections[election].hosts != world.main().hosts);
+        let leader = leader
+            .filter(|_| !world.polls && world.elections[election].hosts != world.main().hosts);
         run.workload
             .jobs
             .incumbents
@@ -196,7 +197,8 @@ pub(super) fn cold_start(run: &mut Run<'_>) {
     for host in 0..nodes {
         run.cluster.crash(host);
     }
-    run.workload.jobs.is_suspended = run.cluster.rng.below(2) == 0;
+    // Applications that poll would still be guessing the stored token, and stepping down in turn.
+    run.workload.jobs.is_suspended = run.cluster.rng.below(2) == 0 || run.cluster.world.polls;
     for host in 0..nodes {
         // Generations count milliseconds.
         let gap = SECOND / 1_000 + run.random_time(SECOND / 5);
