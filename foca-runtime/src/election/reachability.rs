@@ -40,8 +40,8 @@ pub(crate) struct ReachabilityCheck<I> {
     /// A peer that refuted a suspicion although it missed pings, and how many it had missed then.
     refuted: Option<(MemberKey, u32)>,
     pub(crate) probe_period: Duration,
-    /// Whether one-way links have been reported since a ping last got a response.
-    is_one_way: bool,
+    /// Whether this node has acted on one-way links since a ping last got a response.
+    has_remedied: bool,
 }
 
 impl<I: Addressable> ReachabilityCheck<I> {
@@ -55,7 +55,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
             was_probing_indirectly: false,
             refuted: None,
             probe_period: Duration::ZERO,
-            is_one_way: false,
+            has_remedied: false,
         }
     }
 
@@ -113,19 +113,23 @@ impl<I: Addressable> ReachabilityCheck<I> {
         self.refuted = self.refuted.or(missed);
     }
 
-    /// Returns `true` once if no participant responds to this node, although one of them is
+    /// Returns whether no participant responds to this node, although one of them is
     /// running. Gossip can keep such a node alive, while no peer can pull its election record.
-    pub(crate) fn poll_one_way(&mut self, records: &Records<I>) -> bool {
+    pub(crate) fn is_one_way(&self, records: &Records<I>) -> bool {
         let has_missed = |addr, pings| self.missed.get(addr) >= Some(&pings);
         // A peer that resumes after a pause refutes too, but then responds.
         let is_running =
             |(addr, missed): &(_, u32)| self.missed.get(addr) >= Some(&(missed + MISSED_PINGS_MAX));
-        let is_one_way = self.refuted.as_ref().is_some_and(is_running)
+        !self.has_remedied
+            && self.refuted.as_ref().is_some_and(is_running)
             && records
                 .peers
                 .keys()
-                .all(|addr| has_missed(addr, ONE_WAY_PINGS));
-        is_one_way && !replace(&mut self.is_one_way, true)
+                .all(|addr| has_missed(addr, ONE_WAY_PINGS))
+    }
+
+    pub(crate) const fn on_one_way_remedy(&mut self) {
+        self.has_remedied = true;
     }
 
     /// Handles a completed ping, and repeats it if it was missed. Returns whether it was missed, or
@@ -148,7 +152,7 @@ impl<I: Addressable> ReachabilityCheck<I> {
             *self.missed.entry(addr).or_default() += 1;
             self.queued.push_back(peer);
         } else {
-            self.is_one_way &= !is_active;
+            self.has_remedied &= !is_active;
             self.on_reached(now, addr);
         }
         Some(is_missed)

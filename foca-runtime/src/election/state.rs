@@ -275,11 +275,13 @@ impl<I: Addressable> ElectionState<I> {
         let must_yield = self.is_newcomer && self.records.has_incumbent_behind(context);
         let records = &*self.records;
         let is_blocking = self.campaigns.is_blocking(now, records, &self.reachability);
-        let is_one_way = self.reachability.poll_one_way(records);
         // One election does not unseat the leader of another.
         let prospect = || self.campaigns.prospect(records, &self.reachability);
         let is_demoted = records.is_demoted(own) && prospect() != Some(Turn::Led);
-        let is_one_way = is_one_way && prospect().is_none();
+        let is_one_way = self.reachability.is_one_way(records) && prospect().is_none();
+        if is_one_way {
+            self.reachability.on_one_way_remedy();
+        }
         if must_yield || is_demoted || is_blocking || is_one_way {
             // A demotion ends only when the rank changes, even if we are last already.
             self.move_to_back(now, members, own.rank);

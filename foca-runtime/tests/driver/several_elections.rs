@@ -325,6 +325,12 @@ fn one_way_links_do_not_unseat_the_leader_of_another_election() {
     cluster.net.cut_one_way(&[4], &[0]);
     cluster.keep_leading(&[('x', 0)], 25 * SECOND);
     assert_eq!(cluster.members[0].handle.identity().generation(), EPOCH);
+
+    // The remedy has only waited.
+    cluster.members[0].handle.set_tag("in", "j").unwrap();
+    cluster.keep_leading(&[], 10 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 1)]);
+    assert!(cluster.members[0].handle.identity().generation() > EPOCH);
 }
 
 /// Rule: LEAD-11
