@@ -12,7 +12,8 @@ use foca_meta::{PING_QUERY, QueryError, UserEvent};
 
 use crate::Addressable;
 use crate::config::{Retention, stall_min, tolerated_pause};
-use crate::election::campaign::{CampaignId, Turn};
+use crate::election::campaign::Turn;
+use crate::election::campaign_id::CampaignId;
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
 use crate::election::state::ElectionState;

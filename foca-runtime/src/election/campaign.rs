@@ -3,36 +3,18 @@
 //! The driver cannot run the candidate filter, so a campaign keeps the filter's latest results. That
 //! lets the node demote peers and step down while the application sleeps.
 
-use std::collections::BTreeMap;
-use std::panic::Location;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use foca_core::Instant;
 
 use crate::Addressable;
 use crate::election::Context;
+use crate::election::campaign_id::{CampaignId, Candidacies, Dropped};
 use crate::election::demotions::Demotions;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Position, Records, Tally};
 use crate::election::reachability::ReachabilityCheck;
 use crate::log_throttle::LogThrottle;
-
-/// Identifies the campaign of an [`Election`](crate::Election) and its clones.
-#[derive(Clone)]
-pub(crate) struct CampaignId {
-    handle: Arc<()>,
-    created_at: &'static Location<'static>,
-}
-
-impl CampaignId {
-    #[track_caller]
-    pub(crate) fn new() -> Self {
-        Self {
-            handle: Arc::new(()),
-            created_at: Location::caller(),
-        }
-    }
-}
 
 /// The progress of this node since it last moved to the back of the line or was replaced.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -43,14 +25,15 @@ pub(crate) enum Turn {
 }
 
 pub(crate) struct Campaign<I> {
-    handle: Weak<()>,
-    created_at: &'static Location<'static>,
+    pub(crate) id: CampaignId,
     pub(crate) quorum: usize,
     /// Whether the filter accepted each participant. Includes peers that are down, because their
     /// return must not wait for the application.
-    candidacies: BTreeMap<MemberKey, (I, bool)>,
+    candidacies: Arc<Candidacies<I>>,
     /// The number of candidates that cannot be pinged, because they publish no election record.
     unrecorded: usize,
+    /// The greatest fencing token that an earlier leader may have used.
+    token_floor: u64,
     pub(crate) turn: Turn,
     /// The start of a handover delay that applies to this election alone.
     pub(crate) paused_at: Option<Instant>,
@@ -61,34 +44,19 @@ pub(crate) struct Campaign<I> {
 }
 
 impl<I: Addressable> Campaign<I> {
-    /// Returns the position of the campaign of `id`, and adds one if necessary.
-    ///
-    /// An application may create its election anew for each call, and filters cannot be compared.
-    /// So a new ID inherits a dropped campaign from the same line of code, or else an unused one.
-    pub(crate) fn find(campaigns: &mut Vec<Self>, id: &CampaignId) -> usize {
-        let handle = Arc::downgrade(&id.handle);
-        let find = |matches: &dyn Fn(&Self) -> bool| campaigns.iter().position(matches);
-        let index = find(&|known| known.handle.ptr_eq(&handle))
-            .or_else(|| find(&|known| known.is_dropped() && known.created_at == id.created_at))
-            .or_else(|| find(&|known| known.is_dropped() && known.is_unread()));
-        if let Some(index) = index {
-            campaigns[index].handle = handle;
-            campaigns[index].created_at = id.created_at;
-            return index;
-        }
-        campaigns.push(Self {
-            handle,
-            created_at: id.created_at,
+    pub(crate) fn new(id: CampaignId, log: LogThrottle) -> Self {
+        Self {
+            id,
             quorum: 1,
-            candidacies: BTreeMap::new(),
+            candidacies: Arc::default(),
             unrecorded: 0,
+            token_floor: 0,
             turn: Turn::Waiting,
             paused_at: None,
             demotions: Demotions::default(),
             legacy_successor: None,
-            log: LogThrottle::default(),
-        });
-        campaigns.len() - 1
+            log,
+        }
     }
 
     /// Stores the results of the filter. They advance this node's turn only if they are current.
@@ -104,9 +72,9 @@ impl<I: Addressable> Campaign<I> {
             .values()
             .filter(|(_, is_candidate)| *is_candidate);
         self.unrecorded = tally.candidates - recorded.count();
-        self.candidacies
-            .retain(|_, (id, _)| context.members.contains(id.addr()));
-        self.candidacies.append(&mut tally.candidacies);
+        let candidacies = Arc::make_mut(&mut self.candidacies);
+        candidacies.retain(|_, (member, _)| context.members.contains(member.id.addr()));
+        candidacies.append(&mut tally.candidacies);
         self.legacy_successor = tally.legacy_successor;
         let Some(overtaken) = tally.overtaken.filter(|_| is_current) else {
             return;
@@ -122,6 +90,18 @@ impl<I: Addressable> Campaign<I> {
                 .into_iter()
                 .for_each(|position| self.demotions.insert(position));
         }
+    }
+
+    /// Returns the token that a leader must exceed. Call it before [`update`](Self::update), because
+    /// a leader's token may arrive together with the end of its candidacy.
+    pub(crate) fn raise_token_floor(&mut self, records: &Records<I>, floor: u64) -> u64 {
+        let candidates = records
+            .peers
+            .values()
+            .filter(|peer| peer.record.token > 0 && self.accepts(&peer.id) == Some(true));
+        let tokens = candidates.map(|peer| peer.record.token);
+        self.token_floor = tokens.fold(floor.max(self.token_floor), u64::max);
+        self.token_floor
     }
 
     /// Logs the obstacles that an election cannot overcome by itself.
@@ -145,19 +125,13 @@ impl<I: Addressable> Campaign<I> {
         }
     }
 
-    pub(crate) fn is_dropped(&self) -> bool {
-        self.handle.strong_count() == 0
+    pub(crate) fn dropped(&self) -> Option<Dropped<I>> {
+        self.id.dropped(&self.candidacies)
     }
 
     /// Returns whether the filter has yet to run.
     pub(crate) fn is_unread(&self) -> bool {
         self.candidacies.is_empty()
-    }
-
-    /// Returns whether the two filters may be the same, because they disagree about no member.
-    pub(crate) fn agrees_with(&self, other: &Self) -> bool {
-        let mut results = other.candidacies.values();
-        results.all(|(id, is_candidate)| self.accepts(id) != Some(!is_candidate))
     }
 
     /// Returns whether the next candidate would not see that `rank` is behind it.
@@ -172,7 +146,7 @@ impl<I: Addressable> Campaign<I> {
     /// Returns whether the filter accepted this process, or `None` if it has not seen it.
     pub(crate) fn accepts(&self, id: &I) -> Option<bool> {
         let (known, is_candidate) = self.candidacies.get(&MemberKey::new(id))?;
-        (known == id).then_some(*is_candidate)
+        (known.id == *id).then_some(*is_candidate)
     }
 
     /// Returns whether the member at `addr` counts as a candidate. One that the filter has not seen
@@ -240,47 +214,5 @@ impl<I: Addressable> Campaign<I> {
                 self.accepts(&peer.id).unwrap_or(is_presumed)
             })
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::NodeId;
-
-    /// Adds a campaign whose filter has run.
-    fn read(campaigns: &mut Vec<Campaign<NodeId>>, id: &CampaignId) {
-        let index = Campaign::find(campaigns, id);
-        let member = NodeId::new(([127, 0, 0, 1], 7946).into(), 1);
-        let candidacies = &mut campaigns[index].candidacies;
-        candidacies.insert(MemberKey::new(&member), (member, true));
-    }
-
-    #[test]
-    fn election_that_is_created_for_each_call_keeps_one_campaign() {
-        let mut campaigns = Vec::new();
-        for _ in 0..3 {
-            read(&mut campaigns, &CampaignId::new());
-            read(&mut campaigns, &CampaignId::new());
-        }
-        assert_eq!(campaigns.len(), 2);
-    }
-
-    #[test]
-    fn elections_from_one_line_that_exist_together_have_a_campaign_each() {
-        let mut campaigns = Vec::new();
-        let ids = [(); 3].map(|()| CampaignId::new());
-        for id in ids.iter().chain(&ids) {
-            read(&mut campaigns, id);
-        }
-        assert_eq!(campaigns.len(), 3);
-    }
-
-    #[test]
-    fn dropped_election_that_was_never_read_leaves_no_campaign() {
-        let mut campaigns = Vec::new();
-        Campaign::find(&mut campaigns, &CampaignId::new());
-        read(&mut campaigns, &CampaignId::new());
-        assert_eq!(campaigns.len(), 1);
     }
 }

@@ -1,34 +1,73 @@
 //! The decisions that involve all elections of a node, which share one rank.
 
 use std::collections::BTreeSet;
+use std::ops::RangeBounds;
 use std::time::Duration;
 
 use foca_core::Instant;
 
 use crate::Addressable;
-use crate::election::campaign::{Campaign, CampaignId, Turn};
+use crate::election::campaign::{Campaign, Turn};
+use crate::election::campaign_id::{CampaignId, Dropped};
 use crate::election::demotions::Demotions;
 use crate::election::down_peers::DownPeer;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Position, Records};
 use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::DEMOTIONS_MAX;
+use crate::log_throttle::LogThrottle;
 
-/// Bounded by the elections that each line of the application has had at one time.
-pub(crate) struct Campaigns<I>(Vec<Campaign<I>>);
+/// Maximum number of campaigns without a handle. A new one evicts the least recently read.
+const DROPPED_CAMPAIGNS_MAX: usize = 256;
+
+pub(crate) struct Campaigns<I> {
+    /// The least recently read comes first.
+    all: Vec<Campaign<I>>,
+    pub(crate) evicted: u64,
+}
 
 impl<I: Addressable> Campaigns<I> {
     pub(crate) const fn new() -> Self {
-        Self(Vec::new())
+        Self {
+            all: Vec::new(),
+            evicted: 0,
+        }
     }
 
     pub(crate) fn get(&mut self, id: &CampaignId) -> &mut Campaign<I> {
-        let index = Campaign::find(&mut self.0, id);
-        &mut self.0[index]
+        let index = self.position(id);
+        &mut self.all[index]
+    }
+
+    /// Returns the position of the campaign of `id`, and adds one if necessary.
+    fn position(&mut self, id: &CampaignId) -> usize {
+        if let Some(index) = self.iter().position(|known| known.id == *id) {
+            return index;
+        }
+        let mut log = LogThrottle::default();
+        let mut dropped = (0..self.all.len()).filter(|index| self.all[*index].id.is_dropped());
+        if let Some(oldest) = dropped.nth_back(DROPPED_CAMPAIGNS_MAX - 1) {
+            // An application that polls too many elections must not get a warning for every call.
+            log = self.all.remove(oldest).log;
+            self.evicted += 1;
+        }
+        self.all.push(Campaign::new(id.clone(), log));
+        self.all.len() - 1
+    }
+
+    /// Returns the campaigns with these quorums that have no handle. Unread ones match any filter,
+    /// so they come last.
+    pub(crate) fn dropped(&self, quorums: impl RangeBounds<usize>) -> Vec<Dropped<I>> {
+        let read = self.iter().filter(|campaign| !campaign.is_unread());
+        let unread = self.iter().filter(|campaign| campaign.is_unread());
+        read.chain(unread)
+            .filter(|campaign| quorums.contains(&campaign.quorum))
+            .filter_map(Campaign::dropped)
+            .collect()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Campaign<I>> {
-        self.0.iter()
+        self.all.iter()
     }
 
     /// Returns whether an election with a quorum has reached a turn that `accepts` accepts.
@@ -52,12 +91,12 @@ impl<I: Addressable> Campaigns<I> {
         let addr = MemberKey::new(id);
         let rank = down_peer.and_then(|peer| peer.rank);
         if down_peer.is_some_and(|peer| peer.was_isolated) {
-            for campaign in &mut self.0 {
+            for campaign in &mut self.all {
                 campaign.demotions.cancel_deferred();
             }
         }
         let applies = |campaign: &&mut Campaign<I>| campaign.accepts(id) != Some(false);
-        for campaign in self.0.iter_mut().filter(applies) {
+        for campaign in self.all.iter_mut().filter(applies) {
             if campaign.has_quorum() {
                 // Only one side of a partition has a quorum, so its leader need not guess who was
                 // cut off. It keeps every such peer behind itself, whatever the peer's clock.
@@ -88,14 +127,14 @@ impl<I: Addressable> Campaigns<I> {
 
     /// Ends the demotions of a peer once it has a greater rank, or has departed (`None`).
     pub(crate) fn on_rank(&mut self, addr: MemberKey, rank: Option<u64>) {
-        for campaign in &mut self.0 {
+        for campaign in &mut self.all {
             campaign.demotions.on_rank(addr, rank);
         }
     }
 
     /// Ends this node's turn wherever the peer that has published a new token may have taken over.
     pub(crate) fn on_token(&mut self, addr: MemberKey, records: &Records<I>) {
-        for campaign in &mut self.0 {
+        for campaign in &mut self.all {
             // Up to version 0.1.2, a peer heeds the demotions of other elections too.
             if campaign.turn != Turn::Waiting
                 && campaign.is_candidate(addr)
@@ -112,26 +151,23 @@ impl<I: Addressable> Campaigns<I> {
         let rejected = self.get(id);
         rejected.paused_at = Some(now);
         if rejected.is_unread() {
-            for campaign in &mut self.0 {
+            for campaign in &mut self.all {
                 campaign.paused_at = Some(now);
             }
         }
     }
 
-    /// Removes the dropped campaigns that may be this election without its quorum. They would
+    /// Handles a read of an election, and removes its `duplicates`. Lacking its quorum, they would
     /// demote peers and keep this node from stepping down, as if it led.
-    pub(crate) fn prune(&mut self, id: &CampaignId) {
-        let index = Campaign::find(&mut self.0, id);
-        let kept = self.0.remove(index);
-        self.0.retain(|other| {
-            !(other.is_dropped() && other.quorum < kept.quorum && other.agrees_with(&kept))
-        });
-        self.0.push(kept);
+    pub(crate) fn on_read(&mut self, id: &CampaignId, duplicates: &[CampaignId]) {
+        self.all.retain(|other| !duplicates.contains(&other.id));
+        let index = self.position(id);
+        self.all[index..].rotate_left(1);
     }
 
     /// Handles this node's move to the back of the line.
     pub(crate) fn reset(&mut self) {
-        for campaign in &mut self.0 {
+        for campaign in &mut self.all {
             // Our demotions of peers were decided on the losing side of the partition.
             campaign.demotions = Demotions::default();
             campaign.turn = Turn::Waiting;
@@ -168,7 +204,7 @@ impl<I: Addressable> Campaigns<I> {
         }
         let leads_another = self.prospect(records, reachability).is_some();
         let mut is_blocking = false;
-        for campaign in self.0.iter_mut().filter(|campaign| is_stuck(campaign)) {
+        for campaign in self.all.iter_mut().filter(|campaign| is_stuck(campaign)) {
             if !leads_another && campaign.is_quorum(records, |addr| !records.peers[addr].is_suspect)
             {
                 is_blocking = true;
@@ -201,7 +237,7 @@ impl<I: Addressable> Campaigns<I> {
         records: &Records<I>,
     ) -> bool {
         let mut has_changed = false;
-        for campaign in &mut self.0 {
+        for campaign in &mut self.all {
             let pause = campaign.paused_at.take_if(|at| *at + delay <= now);
             has_changed |= campaign.demotions.handle_timeout(now, records) || pause.is_some();
         }

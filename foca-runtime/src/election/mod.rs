@@ -17,6 +17,7 @@ use foca_core::{Identity, Instant};
 use crate::election::stability::Stability;
 
 pub(crate) mod campaign;
+pub(crate) mod campaign_id;
 pub(crate) mod campaigns;
 pub(crate) mod demotions;
 pub(crate) mod down_peers;

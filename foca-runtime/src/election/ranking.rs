@@ -6,6 +6,7 @@ use std::sync::Arc;
 use foca_core::{Instant, State};
 
 use crate::election::Context;
+use crate::election::campaign_id::{CampaignId, Candidacies, Dropped};
 use crate::election::member_key::MemberKey;
 use crate::election::record::Record;
 use crate::{Addressable, MemberView, View};
@@ -31,8 +32,8 @@ pub(crate) struct Participant<I> {
     pub(crate) record: Record,
     pub(crate) rank: u64,
     pub(crate) is_suspect: bool,
-    /// The peer's view entry at the time that it published its fencing token. The peer's tags at
-    /// that time determine which elections the token belongs to.
+    /// The peer's view entry at the time that it published its fencing token, because its
+    /// candidacy may start and end between two reads of an election.
     token_holder: MemberView<I>,
     /// The arrival of the peer's first record, or `None` once it has yielded, which it may have
     /// done for this node at any time since this node started.
@@ -188,6 +189,8 @@ pub(crate) struct Standings<I: Addressable> {
     pub(crate) demoted_newcomers: BTreeSet<MemberKey>,
     /// Active peers that did not respond to a ping, and so do not count towards a quorum.
     pub(crate) unreachable: BTreeSet<MemberKey>,
+    /// The campaigns without a handle that have a lower quorum.
+    pub(crate) dropped: Vec<Dropped<I>>,
 }
 
 /// The result of applying a candidate filter to [`Standings`].
@@ -197,14 +200,16 @@ pub(crate) struct Tally<I> {
     pub(crate) is_leader_absent: bool,
     /// The number of active members that match the filter.
     pub(crate) candidates: usize,
-    /// The greatest fencing token that an active peer has published as a candidate.
+    /// The greatest fencing token of an active peer that is a candidate, or published it as one.
     pub(crate) token_floor: u64,
     /// The generation of the next candidate behind this node that publishes no election record.
     /// Such a peer runs version 0.1.0 and orders candidates by generation alone, so it defers to
     /// this node as long as this node's generation is lower.
     pub(crate) legacy_successor: Option<u64>,
     /// Whether the filter accepted this node and each participant.
-    pub(crate) candidacies: BTreeMap<MemberKey, (I, bool)>,
+    pub(crate) candidacies: Candidacies<I>,
+    /// The dropped campaigns that are this election with a lower quorum.
+    pub(crate) duplicates: Vec<CampaignId>,
     /// The candidates that were passed over in favour of this node, if it is first in line.
     pub(crate) overtaken: Option<Vec<Position>>,
     /// Whether peers take this node for a candidate, although it no longer is one.
@@ -229,7 +234,10 @@ impl<I: Addressable> Standings<I> {
         let peers = records.peers.iter().map(|(addr, peer)| (*addr, &peer.id));
         let candidacies = peers
             .chain(me.map(|me| (own.addr, &me.id)))
-            .map(|(addr, id)| (addr, (id.clone(), is_witness(addr))));
+            .filter_map(|(addr, id)| {
+                Some((addr, (self.view.get(id.addr())?.clone(), is_witness(addr))))
+            });
+        let claim = |dropped: &Dropped<I>| dropped.claim(is_candidate);
         let is_running = is_witness(own.addr);
         let passed_over = candidates
             .iter()
@@ -256,9 +264,10 @@ impl<I: Addressable> Standings<I> {
             .find(|generation| *generation >= own_generation);
         let tokens = records
             .peers
-            .values()
-            .filter(|peer| peer.record.token > 0 && is_candidate(&peer.token_holder))
-            .map(|peer| peer.record.token);
+            .iter()
+            .filter(|(_, peer)| peer.record.token > 0)
+            .filter(|(addr, peer)| is_witness(**addr) || is_candidate(&peer.token_holder))
+            .map(|(_, peer)| peer.record.token);
         let is_leader_absent = leader.is_some_and(|(Position { addr, .. }, member)| {
             !member.is_me && member.value().is_some() && self.lacks_record(addr)
         });
@@ -268,6 +277,7 @@ impl<I: Addressable> Standings<I> {
                 .then_some(passed_over),
             has_withdrawn: !is_running && self.announced.as_ref().is_some_and(is_candidate),
             candidacies: candidacies.collect(),
+            duplicates: self.dropped.iter().filter_map(claim).collect(),
             is_leader_absent,
             candidates: candidates.len(),
             leader: leader.map(|(_, member)| (*member).clone()),

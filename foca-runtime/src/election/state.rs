@@ -7,7 +7,8 @@ use std::time::Duration;
 use foca_core::{Instant, State};
 use foca_meta::QueryError;
 
-use crate::election::campaign::{CampaignId, Turn};
+use crate::election::campaign::Turn;
+use crate::election::campaign_id::CampaignId;
 use crate::election::campaigns::Campaigns;
 use crate::election::down_peers::DownPeers;
 use crate::election::handover::Handover;
@@ -385,10 +386,10 @@ impl<I: Addressable> ElectionState<I> {
         tally: Tally<I>,
     ) -> Option<u64> {
         self.must_flush |= tally.has_withdrawn;
-        self.campaigns.prune(id);
+        self.campaigns.on_read(id, &tally.duplicates);
         let campaign = self.campaigns.get(id);
         let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
-        let floor = tally.token_floor;
+        let floor = campaign.raise_token_floor(&self.records, tally.token_floor);
         let rank = self.records.own_position.rank;
         let had_to_renew = campaign.must_renew(rank);
         let was_waiting = campaign.turn == Turn::Waiting;
@@ -477,6 +478,7 @@ impl<I: Addressable> ElectionState<I> {
             newcomers,
             recent: self.handover.recent(),
             announced: self.announced.clone(),
+            dropped: self.campaigns.dropped(..quorum),
         })
     }
 

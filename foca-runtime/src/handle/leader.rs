@@ -9,7 +9,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::election::Context;
-use crate::election::campaign::CampaignId;
+use crate::election::campaign_id::CampaignId;
 use crate::election::state::ElectionState;
 use crate::notify::Watch;
 use crate::view::publisher::Latest;
@@ -82,6 +82,11 @@ where
     /// lacks it for some seconds steps down. `docs/METADATA.md` in the repository gives the times.
     #[must_use]
     pub fn quorum(mut self, candidates: usize) -> Self {
+        if candidates != self.quorum
+            && let Some(campaign) = self.node.find_campaign(&*self.is_candidate, candidates)
+        {
+            self.campaign = campaign;
+        }
         self.quorum = candidates;
         self.node
             .elect(|election, _| election.campaigns.get(&self.campaign).quorum = candidates);
@@ -197,13 +202,15 @@ where
     /// Joins the election among the members for which `candidates` returns `true`.
     ///
     /// All members must use the same filter. A node that is not a candidate only observes.
+    ///
+    /// A new handle continues a dropped election that had the same candidates. To keep such
+    /// elections apart, keep their handles.
     #[must_use]
-    #[track_caller]
     pub fn election(
         &self,
         candidates: impl Fn(&MemberView<I>) -> bool + Send + Sync + 'static,
     ) -> Election<I, C, B> {
-        let campaign = CampaignId::new();
+        let campaign = self.find_campaign(&candidates, 1).unwrap_or_default();
         self.elect(|election, _| _ = election.campaigns.get(&campaign));
         Election {
             node: self.clone(),
@@ -213,6 +220,17 @@ where
             latest: self.shared().latest().watch(),
             seen: (None, None),
         }
+    }
+
+    /// Returns the dropped campaign that a new handle continues.
+    pub(super) fn find_campaign(
+        &self,
+        is_candidate: &dyn Fn(&MemberView<I>) -> bool,
+        quorum: usize,
+    ) -> Option<CampaignId> {
+        self.elect(|election, _| election.campaigns.dropped(quorum..=quorum))?
+            .iter()
+            .find_map(|dropped| dropped.claim(is_candidate))
     }
 
     /// Runs `command` on the election state. Returns `None` if this node is no longer a member.

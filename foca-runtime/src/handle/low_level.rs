@@ -7,7 +7,6 @@ use foca_core::{
 };
 
 use crate::driver::event_queue::EventQueue;
-use crate::election::campaign::CampaignId;
 use crate::engine::Phase;
 use crate::node::leave::FLUSH_PERIODS;
 use crate::{Addressable, Ended, Events, Handle, MemberView};
@@ -190,9 +189,9 @@ where
     /// }
     /// ```
     #[must_use]
-    #[track_caller]
     pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
-        let (_, leadership) = self.evaluate_election(&CampaignId::new(), &candidates, 1);
+        let campaign = self.find_campaign(&candidates, 1).unwrap_or_default();
+        let (_, leadership) = self.evaluate_election(&campaign, &candidates, 1);
         leadership.map(|leadership| leadership.token)
     }
 

@@ -91,14 +91,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             silent_forgotten: node.diagnostics().probe_failures.forgotten,
             undecodable: node.meta_decoder().undecodable() + node.event_decoder().undecodable(),
             metadata_timeouts: node.join_progress().metadata_timeouts,
-            changes_forgotten: state
-                .engine
-                .election()
-                .map_or(0, |election| election.changes_forgotten()),
             rtt_estimates_refused: state.engine.rtts.refused,
             rtt_pings_delayed: state.engine.rtts.delayed,
             ..state.stats
         };
+        if let Some(election) = state.engine.election() {
+            stats.changes_forgotten = election.changes_forgotten();
+            stats.elections_evicted = election.campaigns.evicted;
+        }
         if let Some(publisher) = state.engine.publisher() {
             stats.gone_dropped = publisher.departed.dropped;
             stats.changes_forgotten += publisher.departed.names_forgotten;

@@ -1,9 +1,12 @@
 //! Members that are in more than one election, or in different ones.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use foca_runtime::testing::Heard;
 use foca_runtime::{Config, Election, MemberView, NodeId, PostcardCodec};
+use proptest::prelude::RngExt as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use crate::log::Log;
 use crate::sim::{Member, Net};
@@ -264,6 +267,115 @@ fn elections_that_are_polled_in_turn_keep_their_own_candidates() {
     assert_eq!(poll(&mut cluster, 10), [1]);
 }
 
+/// All calls from Python come from one line of Rust too.
+#[test]
+fn elections_that_are_polled_in_a_loop_keep_their_own_candidates() {
+    let mut cluster = Cluster::start(&["a", "ab", "ab"], &[], Duration::ZERO);
+    for (paused, seconds, leader) in [(vec![], 4, 0), (vec![0], 12, 1), (vec![], 10, 1)] {
+        cluster.paused = paused;
+        let mut leaders = Vec::new();
+        for second in 0..seconds {
+            cluster.run(SECOND);
+            leaders.clear();
+            for name in ['a', 'b'] {
+                for n in (0..3).filter(|n| !cluster.paused.contains(n)) {
+                    let node = &cluster.members[n].handle;
+                    node.set_tag("load", format!("{name}{second}")).unwrap();
+                    leaders.extend(node.leading(is_in(name)).map(|_| (name, n)));
+                }
+            }
+        }
+        assert_eq!(leaders, [('a', leader), ('b', 1)]);
+    }
+}
+
+/// Rule: LEAD-7
+#[test]
+fn leader_that_polls_in_a_loop_does_not_step_down_for_another_election() {
+    let mut cluster = Cluster::start(&["js", "js", "s", "j", "j"], &[], Duration::ZERO);
+    for second in 0..20 {
+        let leads = Vec::from_iter(cluster.members.iter().map(|member| {
+            ['j', 's'].map(|name| {
+                let election = member.handle.election(is_in(name)).quorum(2);
+                election.leadership().is_some()
+            })
+        }));
+        if second >= 4 {
+            assert!(leads[0][0], "after {second} s");
+            cluster.net.cut(&[0], &[1, 2]);
+        }
+        cluster.run(SECOND);
+    }
+}
+
+/// Rule: LEAD-7
+#[test]
+fn joining_an_election_does_not_unseat_the_leader_of_a_polled_one() {
+    let mut cluster = Cluster::start(&["js", "js", "s", "j", "j"], &[], Duration::ZERO);
+    let node = cluster.members[0].handle.clone();
+    for member in &cluster.members {
+        let _ = member.handle.leading(is_in('j'));
+    }
+    cluster.run(SECOND);
+    assert!(node.leading(is_in('j')).is_some());
+    for n in 0..3 {
+        let election = cluster.members[n].handle.election(is_in('s'));
+        cluster.elections.push(('s', n, election.quorum(2)));
+    }
+    cluster.keep_leading(&[], 3 * SECOND);
+    cluster.net.cut(&[0], &[1, 2]);
+    cluster.keep_leading(&[], 15 * SECOND);
+    assert!(node.leading(is_in('j')).is_some());
+}
+
+#[test]
+fn temporary_handle_is_no_second_election_after_its_candidates_change() {
+    let mut cluster = Cluster::start(&["j"; 6], &[('j', 3)], Duration::ZERO);
+    assert!(cluster.members[0].handle.leading(is_in('j')).is_some());
+    cluster.members[5].handle.set_tag("in", "").unwrap();
+    cluster.run(SECOND);
+    cluster.net.cut(&[0], &[2, 3, 4]);
+    cluster.keep_leading(&[], 12 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 1)]);
+}
+
+/// Rule: LEAD-8
+#[test]
+fn polling_without_a_quorum_does_not_stop_the_pings_of_one() {
+    let mut cluster = Cluster::start(&["j"; 3], &[], 30 * SECOND);
+    for expected in [true, false] {
+        let mut leads = Vec::new();
+        for _ in 0..5 {
+            cluster.run(SECOND);
+            leads = Vec::from_iter(cluster.members.iter().map(|member| {
+                let term = member.handle.election(is_in('j')).quorum(2).leadership();
+                let _ = member.handle.leading(is_in('j'));
+                let _ = member.handle.election(is_in('j')).leader();
+                term.is_some()
+            }));
+        }
+        assert_eq!(leads[0], expected);
+        cluster.net.cut(&[0], &[1, 2]);
+    }
+}
+
+#[test]
+fn only_the_least_recently_polled_elections_are_forgotten() {
+    let cluster = Cluster::start(&["j"; 9], &[('j', 1)], Duration::ZERO);
+    let node = &cluster.members[0].handle;
+    let poll = |set: u32| {
+        let is_candidate = move |peer: &MemberView| {
+            let n = (peer.id.generation() - EPOCH) / 200;
+            set >> n & 1 == 1
+        };
+        drop(node.election(is_candidate));
+        assert_eq!(node.leading(is_candidate).is_some(), set & 1 == 1);
+        node.driver_stats().elections_evicted
+    };
+    assert!((0..256).chain(0..256).all(|set| poll(set) == 0));
+    assert_eq!([0, 256, 0, 1].map(poll), [0, 1, 1, 2]);
+}
+
 #[test]
 fn temporary_handle_is_no_second_election() {
     let mut cluster = Cluster::start(&["j"; 5], &[('j', 3)], Duration::ZERO);
@@ -331,6 +443,38 @@ fn one_way_links_do_not_unseat_the_leader_of_another_election() {
     cluster.keep_leading(&[], 10 * SECOND);
     assert_eq!(cluster.leaders(), [('j', 1)]);
     assert!(cluster.members[0].handle.identity().generation() > EPOCH);
+}
+
+/// A token may reach peers together with its holder's drain, or date from another election.
+///
+/// Rule: LEAD-11
+#[test]
+fn tokens_increase_under_random_drains_and_step_downs() {
+    for seed in 0..3 {
+        let mut rng = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
+        let mut cluster = Cluster::start(&["ab"; 3], &[('a', 1), ('b', 1)], Duration::ZERO);
+        let mut terms: BTreeMap<char, Vec<(u64, usize)>> = BTreeMap::new();
+        for _ in 0..200 {
+            for (name, n, election) in &cluster.elections {
+                let term = election.leadership().map(|term| (term.token, *n));
+                terms.entry(*name).or_default().extend(term);
+            }
+            let (_, n, election) = &cluster.elections[rng.random_range(0..6)];
+            let node = &cluster.members[*n].handle;
+            match rng.random_range(0..10) {
+                index @ 0..4 => node.set_tag("in", ["", "a", "b", "ab"][index]).unwrap(),
+                4 => election.step_down(),
+                _ => {}
+            }
+            cluster.run(SECOND);
+        }
+        for (name, mut terms) in terms {
+            terms.dedup();
+            assert!(terms.len() > 5, "seed {seed}, {name}: {terms:?}");
+            let is_increasing = terms.is_sorted_by(|earlier, later| earlier.0 < later.0);
+            assert!(is_increasing, "seed {seed}, {name}: {terms:?}");
+        }
+    }
 }
 
 /// Rule: LEAD-11
