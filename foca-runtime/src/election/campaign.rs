@@ -26,6 +26,7 @@ pub(crate) enum Turn {
 
 pub(crate) struct Campaign<I> {
     pub(crate) id: CampaignId,
+    pub(crate) read_at: Instant,
     pub(crate) quorum: usize,
     /// Whether the filter accepted each participant. Includes peers that are down, because their
     /// return must not wait for the application.
@@ -44,9 +45,10 @@ pub(crate) struct Campaign<I> {
 }
 
 impl<I: Addressable> Campaign<I> {
-    pub(crate) fn new(id: CampaignId, log: LogThrottle) -> Self {
+    pub(crate) fn new(id: CampaignId) -> Self {
         Self {
             id,
+            read_at: Instant::ZERO,
             quorum: 1,
             candidacies: Arc::default(),
             unrecorded: 0,
@@ -55,7 +57,7 @@ impl<I: Addressable> Campaign<I> {
             paused_at: None,
             demotions: Demotions::default(),
             legacy_successor: None,
-            log,
+            log: LogThrottle::default(),
         }
     }
 
@@ -127,6 +129,10 @@ impl<I: Addressable> Campaign<I> {
 
     pub(crate) fn dropped(&self) -> Option<Dropped<I>> {
         self.id.dropped(&self.candidacies)
+    }
+
+    pub(crate) fn is_unused(&self) -> bool {
+        self.id.is_dropped() && self.is_unread()
     }
 
     /// Returns whether the filter has yet to run.

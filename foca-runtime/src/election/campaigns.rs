@@ -15,10 +15,13 @@ use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Position, Records};
 use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::DEMOTIONS_MAX;
-use crate::log_throttle::LogThrottle;
 
 /// Maximum number of campaigns without a handle. A new one evicts the least recently read.
 const DROPPED_CAMPAIGNS_MAX: usize = 256;
+
+/// A campaign without a handle is evicted if it has not been read for this long. The application may
+/// have replaced its filter, and an obsolete term would keep this node from stepping down.
+const ABANDONED_AFTER: Duration = Duration::from_secs(600);
 
 pub(crate) struct Campaigns<I> {
     /// The least recently read comes first.
@@ -44,26 +47,37 @@ impl<I: Addressable> Campaigns<I> {
         if let Some(index) = self.iter().position(|known| known.id == *id) {
             return index;
         }
-        let mut log = LogThrottle::default();
-        let mut dropped = (0..self.all.len()).filter(|index| self.all[*index].id.is_dropped());
-        if let Some(oldest) = dropped.nth_back(DROPPED_CAMPAIGNS_MAX - 1) {
-            // An application that polls too many elections must not get a warning for every call.
-            log = self.all.remove(oldest).log;
-            self.evicted += 1;
+        if let Some(index) = self.all.iter().position(Campaign::is_unused) {
+            self.all[index].id = id.clone();
+            return index;
         }
-        self.all.push(Campaign::new(id.clone(), log));
+        self.all.push(Campaign::new(id.clone()));
         self.all.len() - 1
     }
 
-    /// Returns the campaigns with these quorums that have no handle. Unread ones match any filter,
-    /// so they come last.
+    /// Returns the campaigns with these quorums that were read, and have no handle.
     pub(crate) fn dropped(&self, quorums: impl RangeBounds<usize>) -> Vec<Dropped<I>> {
-        let read = self.iter().filter(|campaign| !campaign.is_unread());
-        let unread = self.iter().filter(|campaign| campaign.is_unread());
-        read.chain(unread)
-            .filter(|campaign| quorums.contains(&campaign.quorum))
+        self.iter()
+            .filter(|campaign| !campaign.is_unread() && quorums.contains(&campaign.quorum))
             .filter_map(Campaign::dropped)
             .collect()
+    }
+
+    /// Returns the campaigns that `id` may inherit, or `None` once it has been read.
+    pub(crate) fn predecessors(&self, id: &CampaignId, quorum: usize) -> Option<Vec<Dropped<I>>> {
+        let own = self.iter().find(|known| known.id == *id);
+        own.is_none_or(Campaign::is_unread)
+            .then(|| self.dropped(quorum..=quorum))
+    }
+
+    /// Replaces the unread campaign of `id` with that of a dropped handle.
+    pub(crate) fn inherit(&mut self, id: &CampaignId, dropped: &CampaignId) {
+        let index = self.position(id);
+        // A clone of the handle may have been read meanwhile.
+        if self.all[index].is_unread() {
+            self.all.remove(index);
+            self.get(dropped).id = id.clone();
+        }
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Campaign<I>> {
@@ -159,10 +173,21 @@ impl<I: Addressable> Campaigns<I> {
 
     /// Handles a read of an election, and removes its `duplicates`. Lacking its quorum, they would
     /// demote peers and keep this node from stepping down, as if it led.
-    pub(crate) fn on_read(&mut self, id: &CampaignId, duplicates: &[CampaignId]) {
-        self.all.retain(|other| !duplicates.contains(&other.id));
+    pub(crate) fn on_read(&mut self, now: Instant, id: &CampaignId, duplicates: &[CampaignId]) {
         let index = self.position(id);
-        self.all[index..].rotate_left(1);
+        let mut read = self.all.remove(index);
+        read.read_at = now;
+        self.all
+            .retain(|other| !other.is_unused() && !duplicates.contains(&other.id));
+        let count = self.iter().filter(|other| other.id.is_dropped()).count();
+        if let Some(oldest) = self.all.iter().position(|other| other.id.is_dropped())
+            && (count >= DROPPED_CAMPAIGNS_MAX || self.all[oldest].read_at + ABANDONED_AFTER <= now)
+        {
+            // An application that polls too many elections must not get a warning for every call.
+            read.log = self.all.remove(oldest).log;
+            self.evicted += 1;
+        }
+        self.all.push(read);
     }
 
     /// Handles this node's move to the back of the line.

@@ -386,7 +386,7 @@ impl<I: Addressable> ElectionState<I> {
         tally: Tally<I>,
     ) -> Option<u64> {
         self.must_flush |= tally.has_withdrawn;
-        self.campaigns.on_read(id, &tally.duplicates);
+        self.campaigns.on_read(context.now, id, &tally.duplicates);
         let campaign = self.campaigns.get(id);
         let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
         let floor = campaign.raise_token_floor(&self.records, tally.token_floor);

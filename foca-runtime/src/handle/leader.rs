@@ -82,11 +82,6 @@ where
     /// lacks it for some seconds steps down. `docs/METADATA.md` in the repository gives the times.
     #[must_use]
     pub fn quorum(mut self, candidates: usize) -> Self {
-        if candidates != self.quorum
-            && let Some(campaign) = self.node.find_campaign(&*self.is_candidate, candidates)
-        {
-            self.campaign = campaign;
-        }
         self.quorum = candidates;
         self.node
             .elect(|election, _| election.campaigns.get(&self.campaign).quorum = candidates);
@@ -203,14 +198,15 @@ where
     ///
     /// All members must use the same filter. A node that is not a candidate only observes.
     ///
-    /// A new handle continues a dropped election that had the same candidates. To keep such
-    /// elections apart, keep their handles.
+    /// Keep the handle if you can. A new one, like a call of [`leading`](Self::leading), is taken
+    /// for a dropped election with the same candidates. Such an election may be forgotten ten
+    /// minutes after it was last read.
     #[must_use]
     pub fn election(
         &self,
         candidates: impl Fn(&MemberView<I>) -> bool + Send + Sync + 'static,
     ) -> Election<I, C, B> {
-        let campaign = self.find_campaign(&candidates, 1).unwrap_or_default();
+        let campaign = CampaignId::default();
         self.elect(|election, _| _ = election.campaigns.get(&campaign));
         Election {
             node: self.clone(),
@@ -222,15 +218,22 @@ where
         }
     }
 
-    /// Returns the dropped campaign that a new handle continues.
-    pub(super) fn find_campaign(
+    /// Lets a handle that was never read continue the dropped campaign that matches its filter.
+    fn resume_campaign(
         &self,
+        id: &CampaignId,
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,
         quorum: usize,
-    ) -> Option<CampaignId> {
-        self.elect(|election, _| election.campaigns.dropped(quorum..=quorum))?
-            .iter()
-            .find_map(|dropped| dropped.claim(is_candidate))
+    ) -> Option<()> {
+        let state = self.shared().lock();
+        let dropped = state
+            .engine
+            .election()?
+            .campaigns
+            .predecessors(id, quorum)?;
+        drop(state);
+        let same = dropped.iter().find_map(|other| other.claim(is_candidate))?;
+        self.elect(|election, _| election.campaigns.inherit(id, &same))
     }
 
     /// Runs `command` on the election state. Returns `None` if this node is no longer a member.
@@ -249,6 +252,7 @@ where
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,
         quorum: usize,
     ) -> Outcome<I> {
+        self.resume_campaign(campaign, is_candidate, quorum);
         let shared = self.shared();
         shared.latest();
         let standings =

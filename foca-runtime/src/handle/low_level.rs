@@ -7,6 +7,7 @@ use foca_core::{
 };
 
 use crate::driver::event_queue::EventQueue;
+use crate::election::campaign_id::CampaignId;
 use crate::engine::Phase;
 use crate::node::leave::FLUSH_PERIODS;
 use crate::{Addressable, Ended, Events, Handle, MemberView};
@@ -190,8 +191,7 @@ where
     /// ```
     #[must_use]
     pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
-        let campaign = self.find_campaign(&candidates, 1).unwrap_or_default();
-        let (_, leadership) = self.evaluate_election(&campaign, &candidates, 1);
+        let (_, leadership) = self.evaluate_election(&CampaignId::default(), &candidates, 1);
         leadership.map(|leadership| leadership.token)
     }
 

@@ -359,6 +359,48 @@ fn polling_without_a_quorum_does_not_stop_the_pings_of_one() {
     }
 }
 
+/// Rule: LEAD-7
+#[test]
+fn abandoned_election_does_not_block_another_forever() {
+    let mut cluster = Cluster::start(&["jx", "j", "j"], &[('j', 2)], 30 * SECOND);
+    let node = cluster.members[0].handle.clone();
+    assert!(node.leading(is_in('x')).is_some());
+    for (seconds, evicted) in [(590, 0), (20, 1)] {
+        cluster.run(seconds * SECOND);
+        assert_eq!(cluster.leaders(), [('j', 0)]);
+        assert_eq!(node.driver_stats().elections_evicted, evicted);
+    }
+    let relay = cluster.net.start(3, 2 * EPOCH, |node| {
+        node.config(Config::lan())
+            .seeds([Net::addr(0)])
+            .tags([("in", "")])
+    });
+    cluster.members.push(relay);
+    cluster.run(3 * SECOND);
+    cluster.net.cut(&[0], &[1, 2]);
+    cluster.keep_leading(&[], 12 * SECOND);
+    assert_eq!(cluster.leaders(), [('j', 1)]);
+}
+
+/// The application may hold a lock that the filter takes.
+#[test]
+fn creating_an_election_does_not_run_its_filter() {
+    let cluster = Cluster::start(&["j"; 2], &[('j', 1)], Duration::ZERO);
+    let node = &cluster.members[0].handle;
+    assert!(node.leading(is_in('j')).is_some());
+    let _ = node.election(|_| panic!("the filter ran")).quorum(2);
+}
+
+/// Rule: LEAD-11
+#[test]
+fn rejection_through_a_temporary_handle_pauses_the_retained_one() {
+    let cluster = Cluster::start(&["j"; 2], &[('j', 1)], Duration::ZERO);
+    let node = &cluster.members[0].handle;
+    assert!(node.leading(is_in('j')).is_some());
+    node.election(is_in('j')).rejected(2 * EPOCH);
+    assert_eq!(cluster.leaders(), []);
+}
+
 #[test]
 fn only_the_least_recently_polled_elections_are_forgotten() {
     let cluster = Cluster::start(&["j"; 9], &[('j', 1)], Duration::ZERO);
