@@ -3,17 +3,18 @@
 use foca_core::Config;
 use serde_json::Value;
 
-const LATEST: &str = include_str!("settings/4d38bf09.json");
+const LATEST: &str = include_str!("settings/150e3f15.json");
 
-const RELEASES: [&str; 5] = [
+const RELEASES: [&str; 6] = [
     include_str!("settings/52e86ea.json"),
     include_str!("settings/4434260.json"),
     include_str!("settings/e907e2d.json"),
     include_str!("settings/10fdcd36.json"),
+    include_str!("settings/4d38bf09.json"),
     LATEST,
 ];
 
-/// [`LATEST`] as 4d38bf09 encodes it.
+/// [`LATEST`] as 4d38bf09 and 150e3f15 encode it.
 const POSTCARD: &str = "\
     050003001e001e00d0098080400180a3050001d08603000001000101080100000106030101500103050302010101\
     000101010103ac0200880e0019800200000000000000030404010119001900808008013c0002011e0001010080ca\
