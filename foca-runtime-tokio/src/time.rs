@@ -71,5 +71,6 @@ impl TimeSource for TokioTime {
         let origin = self.origin;
         Clock::new(move || Instant::ZERO + origin.elapsed())
             .with_suspended(foca_runtime::io::suspended)
+            .with_wall_clock(std::time::SystemTime::now)
     }
 }

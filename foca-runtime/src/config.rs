@@ -340,7 +340,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// Seeds the random number generator, to make a run reproducible.
     ///
     /// Do not use this in production, because address validation tokens are derived from the seed.
-    /// By default it comes from the operating system.
+    /// By default it comes from the operating system. With a custom `Io`, which may run in virtual
+    /// time, a fixed seed also makes the node ignore the wall clock.
     pub fn random_seed(mut self, random_seed: u64) -> Self {
         self.common.random_seed = Some(random_seed);
         self

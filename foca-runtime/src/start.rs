@@ -84,8 +84,13 @@ pub fn start<I: Addressable, C: Codec<I>, B: Broadcasts<I>, T: Io<Endpoint<I>>>(
     let resolver = config.common.resolver.clone();
     let address_probe = config.common.address_probe.clone();
     let retention = config.common.retention;
-    let engine = Engine::new(Node::new(config, now)?, retention);
-    let shared = Shared::new(engine, events_max, io.clock(), io.metrics());
+    let clock = io.clock();
+    let mut node = Node::new(config, now)?;
+    if let Some(wall_clock) = clock.as_ref().and_then(|clock| clock.wall_clock) {
+        node.set_wall_clock(wall_clock);
+    }
+    let engine = Engine::new(node, retention);
+    let shared = Shared::new(engine, events_max, clock, io.metrics());
     Ok((
         Handle::new(shared.clone()),
         Driver::new(shared, io, resolver, address_probe),

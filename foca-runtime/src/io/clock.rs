@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use foca_core::Instant;
 
@@ -12,6 +12,7 @@ use foca_core::Instant;
 pub struct Clock {
     now: Arc<dyn Fn() -> Instant + Send + Sync>,
     suspended: fn() -> Duration,
+    pub(crate) wall_clock: Option<fn() -> SystemTime>,
 }
 
 impl Clock {
@@ -20,6 +21,7 @@ impl Clock {
         Self {
             now: Arc::new(now),
             suspended: || Duration::ZERO,
+            wall_clock: None,
         }
     }
 
@@ -29,6 +31,15 @@ impl Clock {
     #[must_use]
     pub fn with_suspended(self, suspended: fn() -> Duration) -> Self {
         Self { suspended, ..self }
+    }
+
+    /// Sets the wall clock that runs in step with this one. Without it, a node with a fixed random
+    /// seed assumes virtual time, and ignores jumps of the system's clock.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_wall_clock(mut self, wall_clock: fn() -> SystemTime) -> Self {
+        self.wall_clock = Some(wall_clock);
+        self
     }
 
     pub(crate) fn suspended(&self) -> Duration {

@@ -1,7 +1,7 @@
 //! The [`Node`] methods for metadata, user events and queries.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use foca_core::{Accept, Broadcasts, Codec, Instant, Status, Wire};
 use foca_meta::{
@@ -15,6 +15,7 @@ use crate::metadata::codec::{Encoded, ValueDecoder};
 use crate::metadata::tags::LocalMetadata;
 use crate::node::Node;
 use crate::node::leave::Stage;
+use crate::node::rollback::RollbackDetector;
 use crate::{Address as _, Addressable};
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
@@ -173,6 +174,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if let Some(meta) = &mut self.extension.meta {
             meta.handle_suspension(suspended);
         }
+    }
+
+    /// Sets the clock whose jumps reveal that the process was restored from a snapshot.
+    pub(crate) fn set_wall_clock(&mut self, wall_clock: fn() -> SystemTime) {
+        self.rollback = RollbackDetector::new(self.now, Some(wall_clock));
     }
 
     /// Enables metadata, user events and queries, or defers that until the wire format supports

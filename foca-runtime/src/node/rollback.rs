@@ -8,7 +8,7 @@ use foca_core::Instant;
 pub(super) struct RollbackDetector {
     /// The longest time for which the node has not run, since the previous check.
     longest_pause: Duration,
-    /// `None` for a node with a fixed random seed, whose runs must be reproducible.
+    /// `None` in a simulation, whose runs must be reproducible.
     wall_clock: Option<fn() -> SystemTime>,
     /// The node's time and the wall clock at the previous check.
     checked: (Instant, SystemTime),

@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Wake, Waker};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use foca_runtime::io::{Clock, Instant, Io};
 use foca_runtime::testing::Heard;
@@ -19,6 +19,8 @@ use crate::sim::{Member, MemberHandle, Net, SimIo};
 thread_local! {
     /// The total time that the machine has been suspended.
     pub(crate) static SUSPENDED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    /// The time since the Unix epoch. It advances with the members' clock.
+    pub(crate) static WALL_CLOCK: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
 /// The errors to inject, as `errno` values.
@@ -45,7 +47,8 @@ impl Control {
     }
 
     fn set_time(&self, now: Instant) {
-        self.now_micros.store(now.as_micros(), Ordering::Relaxed);
+        let before = self.now_micros.swap(now.as_micros(), Ordering::Relaxed);
+        WALL_CLOCK.set(WALL_CLOCK.get() + now.duration_since(Instant::from_micros(before)));
     }
 }
 
@@ -96,7 +99,8 @@ impl Io for MockIo {
     fn clock(&self) -> Option<Clock> {
         let control = Arc::clone(&self.control);
         let now = move || Instant::from_micros(control.now_micros.load(Ordering::Relaxed));
-        Some(Clock::new(now).with_suspended(|| SUSPENDED.get()))
+        let clock = Clock::new(now).with_suspended(|| SUSPENDED.get());
+        Some(clock.with_wall_clock(|| UNIX_EPOCH + WALL_CLOCK.get()))
     }
 }
 
