@@ -14,6 +14,8 @@ pub const EVENT_BYTES_MAX: usize = 1_024;
 pub const EVENTS_MAX: usize = 512;
 
 /// Maximum number of user events that a node has sent but not yet finished gossiping.
+///
+/// While the cluster sends more than about 50 events a second, its senders share 128 equally.
 pub const EVENTS_PENDING_MAX: usize = 64;
 
 /// Maximum size of a query's name and payload together, in bytes. A query must also fit into one
@@ -29,15 +31,18 @@ pub const RESPONSE_BYTES_MAX: usize = 1_024;
 /// Maximum timeout of a query.
 pub const QUERY_TIME_MAX: Duration = Duration::from_secs(600);
 
-/// Maximum number of outgoing queries that a node can have outstanding.
+/// Maximum number of outgoing queries that a node can have outstanding. The last 1,024 are reserved
+/// for peers that are not refusing queries.
 pub const OUTGOING_QUERIES_MAX: usize = 16_384;
 
-/// Maximum number of incoming queries that a node tracks, each until ten seconds after its timeout.
+/// Maximum number of incoming queries that can be waiting for a response.
 ///
-/// Senders of further queries are told to retry, which is counted in `questions_refused`.
+/// Senders get equal parts of it. Beyond that they are told to retry, which is counted in
+/// `questions_refused`.
 pub const INCOMING_QUERIES_MAX: usize = 4_096;
 
-/// Maximum number of incoming queries from one member that can be waiting for a response.
+/// Maximum number of incoming queries from one peer that can be waiting for a response. It does
+/// not apply to names that start with `_`, which agents reserve for themselves.
 pub const QUERIES_PER_MEMBER_MAX: usize = 32;
 
 /// Reduced datagram size, in bytes, for networks that drop larger datagrams. Once the path to a
@@ -61,8 +66,9 @@ pub struct MetaSettings {
     /// Rate limit on responses to queries, to anti-entropy and to requests for metadata or events,
     /// in bytes per second. Defaults to 262,144.
     ///
-    /// Bursts of up to one second's worth are allowed. Dropped responses are counted in
-    /// `answers_limited`, and peers request them again. Keep it at least eight times
+    /// Bursts of up to one second's worth are allowed. Above the limit, responses to queries wait,
+    /// and the others are dropped and requested again (`answers_limited`). Neither kind can take the
+    /// other's half of the limit. Keep it at least eight times
     /// `spread_bytes_per_second`, because a member can be the source of a change for several peers.
     #[doc(alias = "responses_bytes_per_second")]
     pub answers_bytes_per_second: NonZeroU32,

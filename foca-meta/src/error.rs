@@ -22,8 +22,8 @@ foca_core::errors! {
         /// datagram.
         TooLong => "an event is limited to 1,024 bytes and must fit into one datagram",
         /// The node is still gossiping [`EVENTS_PENDING_MAX`](crate::EVENTS_PENDING_MAX) of its
-        /// earlier events.
-        TooMany => "too many pending events (limit 64); retry later",
+        /// earlier events, or its share of them in a busy cluster.
+        TooMany => "too many pending events (limit 64, or less in a busy cluster); retry later",
         /// The node is leaving, has left, or was permanently declared down.
         Stopped => "node has left the cluster or stopped",
         /// `postcard` cannot serialize the event's type.

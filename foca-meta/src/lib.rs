@@ -18,6 +18,7 @@ mod outbox;
 mod patch;
 mod path_mtu;
 mod query;
+mod response_limit;
 mod stats;
 mod store;
 mod user_events;

@@ -50,9 +50,12 @@ pub(crate) enum Message {
 pub(crate) enum Reply {
     /// The state of the query in the response cache when the message is encoded.
     Cached,
-    /// There is no handler for the query.
+    /// The query exceeded a limit. This is encoded like `Cached`, because a retransmission may be
+    /// accepted before the reply is sent.
+    Refuse,
+    /// The response to a ping.
     Decline,
-    /// The query was not accepted.
+    /// The sender has to verify its address.
     Retry,
 }
 
@@ -71,11 +74,14 @@ pub(crate) const fn datagrams_from(offset: usize) -> u8 {
 
 impl Message {
     /// Returns whether the message responds to a peer's request. Such messages are rate limited.
+    ///
+    /// The response to a ping is exempt like the ack of a probe, because elections depend on it. It
+    /// is smaller than the ping.
     pub(crate) const fn is_response(self) -> bool {
         matches!(
             self,
             Self::Describe(_) | Self::Have(_) | Self::Send(..) | Self::Response(..)
-        )
+        ) && !matches!(self, Self::Response(_, Reply::Decline))
     }
 
     /// Returns whether the message is a request for an item or may cause one, so that the peer has

@@ -24,8 +24,8 @@ foca_core::counters! {
         /// Requests for metadata or events abandoned after the last retry, or dropped because
         /// 16,384 were already pending.
         pub pulls_dropped: u64,
-        /// Responses dropped because of `answers_bytes_per_second`, `bytes_per_second_max`, a full
-        /// queue of 65,536 messages, or an unverified requester.
+        /// Responses delayed or dropped because of `answers_bytes_per_second`, or dropped because of
+        /// `bytes_per_second_max`, a full queue of 65,536 messages, or an unverified requester.
         pub answers_limited: u64,
         /// User events received or sent by this node.
         pub events_learnt: u64,
@@ -37,8 +37,8 @@ foca_core::counters! {
         pub events_late: u64,
         /// Retransmissions of outgoing queries.
         pub questions_repeated: u64,
-        /// Incoming queries rejected because 4,096 were being tracked, or because 32 from the same
-        /// member were awaiting a response.
+        /// Incoming queries refused because 32 from the same peer, or its share of 4,096, were
+        /// awaiting a response.
         pub questions_refused: u64,
         /// Queries dropped as late duplicates, because their sender reused a number, or because
         /// they were overtaken by too many later ones of their sender.
@@ -58,5 +58,11 @@ foca_core::counters! {
         /// Patches and partly sent values that were forgotten early, because either exceeded a
         /// sixteenth of `values_bytes_max`.
         pub patches_evicted: u64,
+        /// Incoming queries refused because their sender had used its share of the response cache.
+        pub queries_cache_full: u64,
+        /// Outgoing queries rejected with `QueryError::TooMany`.
+        pub queries_rejected: u64,
+        /// Local user events rejected with `EventError::TooMany`.
+        pub events_rejected: u64,
     }
 }

@@ -135,7 +135,7 @@ impl<I: Identity> Meta<I> {
         if bytes.len() > EVENT_BYTES_MAX || !fits(bytes.len(), &[foca.identity(); 3], foca) {
             return Err(EventError::TooLong);
         }
-        self.events.add(bytes, &self.replica)?;
+        self.events.add(now, bytes, &mut self.replica)?;
         self.events.publish(now, &mut self.replica, foca);
         if self.events.has_draft() {
             // Anti-entropy fetches a peer's Lamport clock.
@@ -275,9 +275,8 @@ impl<I: Identity> Meta<I> {
     }
 
     fn send_response(&mut self, query: &UserQuery<I>, response: Response<Box<[u8]>>) {
-        let outbox = &mut self.outbox;
         let local = self.replica.local_id.addr();
-        self.queries.respond(query, response, local, outbox);
+        self.queries.respond(query, response, local);
     }
 
     /// Starts delivering this node's recent events and metadata to every active member, until

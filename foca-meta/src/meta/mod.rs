@@ -6,7 +6,6 @@ use core::fmt;
 use core::time::Duration;
 
 use foca_base::range_sums::Range;
-use foca_base::token_bucket::TokenBucket;
 use foca_core::{Broadcasts, Codec, Event, Foca, Identity, Instant, Status};
 
 use crate::config::MetaSettings;
@@ -16,6 +15,7 @@ use crate::gossip::anti_entropy::{report_unlisted, root_digest};
 use crate::outbox::{Batch, Message, Outbox, Peer, datagrams_from};
 use crate::path_mtu::PathMtu;
 use crate::query::Queries;
+use crate::response_limit::ResponseLimit;
 use crate::stats::MetaStats;
 use crate::store::Store;
 use crate::store::key::is_event;
@@ -54,7 +54,9 @@ pub struct Meta<I: Identity> {
     flush: Flush<I>,
     outbox: Outbox<I>,
     mtu: PathMtu<I>,
-    response_limiter: TokenBucket,
+    response_limit: ResponseLimit,
+    /// When the rate limit allows the next waiting response to a query.
+    responses_due: Instant,
     /// When a peer most recently reported a digest of its whole store that equalled ours.
     last_in_sync: Option<Instant>,
 }
@@ -76,7 +78,8 @@ impl<I: Identity> Meta<I> {
             flush: Flush::new(false),
             outbox: Outbox::new(),
             mtu: PathMtu::new(),
-            response_limiter: TokenBucket::new(Some(settings.answers_bytes_per_second)),
+            response_limit: ResponseLimit::new(settings.answers_bytes_per_second),
+            responses_due: Instant::MAX,
             last_in_sync: None,
             settings,
         };
@@ -172,6 +175,7 @@ impl<I: Identity> Meta<I> {
         for entry in entries {
             self.handle_entry(now, &from, entry, foca);
         }
+        self.queries.send_due(now, &mut self.outbox, foca);
         let replica = &mut self.replica;
         self.values.publish_due(now, replica);
         self.events.publish(now, replica, foca);
@@ -234,11 +238,7 @@ impl<I: Identity> Meta<I> {
             }
             Entry::Value(fragment) => self.values.receive(now, from, fragment, replica, foca),
             Entry::Event(event) => events.receive(now, event, replica, foca),
-            Entry::Query(query) => {
-                if let Some(reply) = queries.incoming.receive(now, from, query) {
-                    outbox.push(from, Message::Response(query.number, reply));
-                }
-            }
+            Entry::Query(query) => queries.handle_query(now, from, query, outbox),
             Entry::Response(number, response) => {
                 queries.handle_response(now, from, number, &response, outbox);
             }
@@ -277,6 +277,9 @@ impl<I: Identity> Meta<I> {
         let probe_interval = foca.config().probe_rtt / 2;
         self.mtu.handle_timeout(now, probe_interval, outbox);
         self.queries.send_due(now, outbox, foca);
+        self.queries.incoming.handle_timeout(now);
+        // `poll_transmit` sets it again. It must not stay expired while the socket is blocked.
+        self.responses_due = Instant::MAX;
         replica.send_pulls(now, outbox, foca);
     }
 
@@ -288,6 +291,8 @@ impl<I: Identity> Meta<I> {
             self.values.due(),
             self.events.log.due(),
             self.queries.outgoing.due(),
+            self.queries.incoming.due(),
+            self.responses_due,
             self.flush.due(),
             self.mtu.due,
         ];
@@ -306,7 +311,7 @@ impl<I: Identity> Meta<I> {
     ) -> Option<(I::Addr, usize)> {
         while let Some(mut batch) = self.outbox.pop() {
             let is_response = batch.is_response();
-            if is_response && self.response_limiter.available(now.as_micros()) == 0 {
+            if is_response && !self.response_limit.has_room(now) {
                 self.replica.stats.answers_limited += batch.messages.len() as u64;
                 continue;
             }
@@ -321,7 +326,7 @@ impl<I: Identity> Meta<I> {
                 continue;
             };
             if is_response {
-                self.response_limiter.charge(now.as_micros(), len);
+                self.response_limit.charge(now, len, false);
             }
             if batch.to.is_unverified() {
                 batch.to.room = batch.to.room.saturating_sub(len);
@@ -329,8 +334,33 @@ impl<I: Identity> Meta<I> {
             if !batch.messages.is_empty() {
                 self.outbox.push_front(batch);
             }
-            self.replica.stats.datagrams_sent += 1;
-            self.replica.stats.bytes_sent += len as u64;
+            return Some((to, len));
+        }
+        self.poll_query_responses(now, foca, out)
+    }
+
+    /// Writes a datagram of responses to the caller whose turn it is, if the rate limit allows one.
+    fn poll_query_responses<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        out: &mut [u8],
+    ) -> Option<(I::Addr, usize)> {
+        while self.queries.incoming.has_backlog() {
+            let due = self.response_limit.query_deadline(now);
+            if due > now {
+                self.replica.stats.answers_limited += u64::from(self.responses_due == Instant::MAX);
+                self.responses_due = due;
+                return None;
+            }
+            self.responses_due = Instant::MAX;
+            let mut batch = self.queries.incoming.take_replies(now)?;
+            let Some((to, len)) = self.write_datagram(now, &mut batch, foca, out) else {
+                self.replica.stats.answers_limited += batch.messages.len() as u64;
+                continue;
+            };
+            self.response_limit.charge(now, len, true);
+            self.queries.incoming.requeue(batch);
             return Some((to, len));
         }
         None
@@ -367,6 +397,8 @@ impl<I: Identity> Meta<I> {
         } else if let Some(Message::Have(_) | Message::Describe(_)) = first {
             self.mtu.on_listing_sent(sent.to, sent.len);
         }
+        self.replica.stats.datagrams_sent += 1;
+        self.replica.stats.bytes_sent += sent.len as u64;
         Some((sent.to.clone(), sent.len))
     }
 
@@ -377,14 +409,16 @@ impl<I: Identity> Meta<I> {
         stats.pulls_repeated = self.replica.pulls.repeated;
         stats.pulls_dropped = self.replica.pulls.dropped;
         stats.patches_evicted = self.replica.patches.evicted();
-        stats.answers_limited += self.outbox.dropped;
+        stats.answers_limited += self.outbox.dropped + self.queries.incoming.limited;
         stats.events_late = self.events.log.late;
         stats.events_missed += self.events.log.unread;
         stats.questions_repeated = self.queries.outgoing.repeated;
-        stats.questions_refused = self.queries.incoming.rejected;
+        stats.questions_refused = self.queries.incoming.too_many;
+        stats.queries_cache_full = self.queries.incoming.cache_full;
+        stats.queries_rejected = self.queries.outgoing.rejected;
         stats.mtu_black_holes = self.mtu.black_holes;
         stats.queries_stale = self.queries.incoming.stale;
-        stats.query_windows_evicted = self.queries.incoming.expired.evicted;
+        stats.query_windows_evicted = self.queries.incoming.cache.expired.evicted;
         stats
     }
 }

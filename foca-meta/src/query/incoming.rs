@@ -1,8 +1,6 @@
-//! Incoming queries. A response is cached while the query's sender may retransmit. After that only
-//! the query number is kept, to reject duplicates.
+//! Incoming queries: admission, and the queues in which callers take turns.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::Hasher as _;
@@ -12,12 +10,10 @@ use foca_core::{Identity, Instant};
 use siphasher::sip::SipHasher24;
 
 use crate::config::{INCOMING_QUERIES_MAX, QUERIES_PER_MEMBER_MAX, QUERY_TIME_MAX};
-use crate::outbox::{Peer, Reply};
-use crate::query::replay::ReplayFilter;
+use crate::outbox::{Batch, Message, Peer, Reply};
+use crate::query::cache::{Entry, ResponseCache};
+use crate::query::round_robin::RoundRobin;
 use crate::wire::query::{Query, Response};
-
-/// How long a response stays cached after its query has timed out.
-const CACHE_GRACE: Duration = Duration::from_secs(10);
 
 /// The name of a built-in query for checking that a peer is reachable. The peer declines it
 /// immediately, without involving its application.
@@ -26,8 +22,9 @@ const CACHE_GRACE: Duration = Duration::from_secs(10);
 /// ([`QueryError::NoAnswer`](crate::QueryError::NoAnswer)) shows that the peer responded.
 pub const PING_QUERY: &str = "\0ping";
 
-/// Minimum interval between scans for expired responses.
-const SCAN_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum number of responses to one caller that wait for the rate limit, and of refusals. Further
+/// queries are refused, so that their responses are not computed only to arrive too late.
+const BACKLOG_MAX: usize = 32;
 
 /// A query received from a member.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -45,101 +42,118 @@ pub struct UserQuery<I> {
     pub(crate) number: u32,
 }
 
-struct CacheEntry<I> {
-    /// The query's sender, with the address validation token that it sent most recently.
-    from: Peer<I>,
-    /// A hash of the query's name and payload, which tells a retransmission from a reused number.
-    digest: u64,
-    /// When the cache entry expires.
-    expires_at: Instant,
-    response: Response<Box<[u8]>>,
-}
-
 pub(crate) struct IncomingQueries<I: Identity> {
-    /// Cached responses, by sender address and query number.
-    cache: BTreeMap<(I::Addr, u32), CacheEntry<I>>,
-    /// The numbers of queries that have expired from `cache`.
-    pub(crate) expired: ReplayFilter<I::Addr>,
+    pub(crate) cache: ResponseCache<I>,
     seed: u64,
-    scan_at: Instant,
     /// Queries that the application has not read yet.
-    unread: VecDeque<UserQuery<I>>,
-    pub(crate) rejected: u64,
+    unread: RoundRobin<I::Addr, UserQuery<I>>,
+    /// Responses that wait for the rate limit.
+    backlog: RoundRobin<I::Addr, Message>,
+    /// The numbers of queries refused because of open queries, the cache, and the rate limit.
+    pub(crate) too_many: u64,
+    pub(crate) cache_full: u64,
+    pub(crate) limited: u64,
     pub(crate) stale: u64,
 }
 
 impl<I: Identity> IncomingQueries<I> {
-    pub(crate) const fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self {
-            cache: BTreeMap::new(),
-            expired: ReplayFilter::new(),
+            cache: ResponseCache::new(),
             seed,
-            scan_at: Instant::ZERO,
-            unread: VecDeque::new(),
-            rejected: 0,
+            unread: RoundRobin::new(),
+            backlog: RoundRobin::new(),
+            too_many: 0,
+            cache_full: 0,
+            limited: 0,
             stale: 0,
         }
     }
 
-    /// Handles an incoming query. Returns the reply to send immediately, if there is one.
+    /// Handles an incoming query. Returns the reply to it, unless that is up to the application.
     pub(crate) fn receive(
         &mut self,
         now: Instant,
         from: &Peer<I>,
         query: Query<'_>,
+        is_local: bool,
     ) -> Option<Reply> {
-        let addr = from.id.addr();
-        let key = (addr.clone(), query.number);
+        let (addr, number) = (from.id.addr(), query.number);
         let digest = self.digest(&query);
-        let cached = self.cache.get_mut(&key);
-        match cached.filter(|entry| entry.digest == digest) {
-            Some(_) if from.is_unverified() => return Some(Reply::Cached),
-            Some(entry) => {
-                entry.from = from.clone();
-                return Some(Reply::Cached);
-            }
+        let is_cached = self.cache.refresh(now, addr, number, digest);
+        if from.is_unverified() {
             // The reply carries an address validation token.
-            None if from.is_unverified() => return Some(Reply::Retry),
-            // A ping has no effect, so a duplicate is harmless and nothing has to be remembered.
-            None if query.name == PING_QUERY => return Some(Reply::Decline),
-            None => {}
+            return Some(if is_cached {
+                Reply::Cached
+            } else {
+                Reply::Retry
+            });
+        }
+        // A ping has no effect, so a duplicate is harmless and nothing has to be remembered.
+        if query.name == PING_QUERY {
+            return Some(Reply::Decline);
+        }
+        self.cache.add_caller(now, from);
+        if is_cached {
+            return Some(Reply::Cached);
         }
         // The sender has reused a number, and would take any response to the earlier query for the
         // response to this one. So neither query gets one.
-        if self.cache.remove(&key).is_some() {
-            self.expired.insert(addr, query.number);
+        if self.cache.set(addr, number, None).is_some() {
+            self.cache.expired.insert(addr, number);
         }
-        self.expire(now);
-        if self.expired.contains(addr, query.number) {
+        if !is_local && self.cache.expired.contains(addr, number) {
             // No response: `Retry` would tell the sender that the query was never delivered.
             self.stale += 1;
             return None;
         }
-        let sender_keys = (addr.clone(), 0)..=(addr.clone(), u32::MAX);
-        let from_sender = self.cache.range(sender_keys);
-        let open = from_sender.filter(|(_, entry)| entry.response == Response::Pending);
-        let tracked = self.cache.len().max(self.unread.len());
-        if tracked >= INCOMING_QUERIES_MAX || open.count() >= QUERIES_PER_MEMBER_MAX {
-            self.rejected += 1;
-            // Not `Retry`, because a retransmission may be accepted before the reply is sent.
-            return Some(Reply::Cached);
+        // A local query is not retransmitted, and slow handlers must not block `foca-agent ping`.
+        let is_exempt = is_local || query.name.starts_with('_');
+        if let Some(refusals) = self.exceeded_limit(now, addr, is_exempt) {
+            *refusals += 1;
+            return Some(Reply::Refuse);
         }
         let within = Duration::from_millis(query.millis.into()).min(QUERY_TIME_MAX);
-        let entry = CacheEntry {
-            from: from.clone(),
+        let entry = Entry {
             digest,
-            expires_at: now + within + CACHE_GRACE,
+            deadline: now + within,
+            received_at: now,
             response: Response::Pending,
         };
-        self.cache.insert(key, entry);
-        self.unread.push_back(UserQuery {
+        self.cache.set(addr, number, Some(entry));
+        let query = UserQuery {
             from: from.id.clone(),
             name: query.name.into(),
             payload: query.payload.into(),
             within,
-            number: query.number,
-        });
+            number,
+        };
+        self.unread.push(addr, query);
         None
+    }
+
+    /// Returns the counter of the limit that one more query of this caller would exceed.
+    /// `is_exempt` lifts [`QUERIES_PER_MEMBER_MAX`].
+    fn exceeded_limit(
+        &mut self,
+        now: Instant,
+        addr: &I::Addr,
+        is_exempt: bool,
+    ) -> Option<&mut u64> {
+        let open = self.cache.caller(addr)?.usage.open;
+        // Callers get equal parts, and leave room for new ones.
+        let share = INCOMING_QUERIES_MAX / 8 * 7 / self.cache.open_callers.max(1);
+        let free = INCOMING_QUERIES_MAX.saturating_sub(self.cache.usage.open);
+        let backlog = self.backlog.iter(addr);
+        if open >= share.max(1).min(free) || open >= QUERIES_PER_MEMBER_MAX && !is_exempt {
+            Some(&mut self.too_many)
+        } else if !self.cache.admit(now, addr) {
+            Some(&mut self.cache_full)
+        } else if backlog.filter(|reply| !is_refusal(reply)).count() >= BACKLOG_MAX {
+            Some(&mut self.limited)
+        } else {
+            None
+        }
     }
 
     fn digest(&self, query: &Query<'_>) -> u64 {
@@ -150,40 +164,82 @@ impl<I: Identity> IncomingQueries<I> {
         hasher.finish()
     }
 
-    /// Moves expired queries from the response cache to the replay filter.
-    fn expire(&mut self, now: Instant) {
-        if self.scan_at <= now {
-            self.cache.retain(|(addr, number), entry| {
-                let is_live = entry.expires_at > now;
-                if !is_live {
-                    self.expired.insert(addr, *number);
-                }
-                is_live
-            });
-            self.scan_at = now + SCAN_INTERVAL;
+    pub(crate) const fn due(&self) -> Instant {
+        self.cache.sweep_at
+    }
+
+    /// Drops what is left of the queries that have timed out.
+    pub(crate) fn handle_timeout(&mut self, now: Instant) {
+        if self.cache.sweep_at <= now {
+            self.cache.sweep(now);
+            let cache = &self.cache;
+            self.unread
+                .retain(|addr, query| !time_left(cache, now, addr, query.number).is_zero());
+            self.backlog.retain(|addr, _| cache.caller(addr).is_some());
         }
     }
 
-    /// Caches the response to a query and returns the peer to send it to. Returns `None` if the
-    /// query has expired or already has a response.
-    pub(crate) fn set_response(
-        &mut self,
-        query: &UserQuery<I>,
-        response: Response<Box<[u8]>>,
-    ) -> Option<Peer<I>> {
-        let key = (query.from.addr().clone(), query.number);
-        let entry = self.cache.get_mut(&key)?;
-        if entry.response != Response::Pending {
-            return None;
+    /// Caches the response to a query and queues it, unless the query has timed out or already has
+    /// a response.
+    pub(crate) fn respond(&mut self, query: &UserQuery<I>, response: Response<Box<[u8]>>) {
+        let (addr, number) = (query.from.addr(), query.number);
+        let entry = self.cache.get(addr, number);
+        if let Some(entry) = entry.filter(|entry| entry.response == Response::Pending) {
+            let entry = Entry { response, ..*entry };
+            self.cache.set(addr, number, Some(entry));
+            self.reply(addr, number, Reply::Cached);
         }
-        entry.response = response;
-        Some(entry.from.clone())
+    }
+
+    /// Forgets a query of this node, which cannot be duplicated. Returns whether it was known.
+    pub(crate) fn remove_local(&mut self, query: &UserQuery<I>) -> bool {
+        self.cache
+            .set(query.from.addr(), query.number, None)
+            .is_some()
+    }
+
+    /// Queues a reply to a verified caller, unless it is already queued.
+    pub(crate) fn reply(&mut self, addr: &I::Addr, number: u32, reply: Reply) {
+        let message = Message::Response(number, reply);
+        let backlog = || self.backlog.iter(addr);
+        let is_alike = |other: &&Message| is_refusal(other) == is_refusal(&message);
+        // Leaves room for the responses to all queries that have been accepted.
+        let limit = match reply {
+            Reply::Refuse => BACKLOG_MAX,
+            Reply::Cached | Reply::Decline | Reply::Retry => 4 * BACKLOG_MAX,
+        };
+        if backlog().filter(is_alike).count() >= limit {
+            self.limited += 1;
+        } else if !backlog().any(|other| *other == message) {
+            self.backlog.push(addr, message);
+        }
+    }
+
+    pub(crate) fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty()
+    }
+
+    /// Takes the replies to the caller whose turn it is. Return the unsent ones with `requeue`.
+    pub(crate) fn take_replies(&mut self, now: Instant) -> Option<Batch<I>> {
+        let (addr, mut messages) = self.backlog.pop()?;
+        // Under overload, late responses would take all the bandwidth.
+        while let Some(Message::Response(number, Reply::Cached)) = messages.front()
+            && time_left(&self.cache, now, &addr, *number).is_zero()
+        {
+            messages.pop_front();
+        }
+        let to = self.cache.caller(&addr)?.peer.clone();
+        Some(Batch { to, messages })
+    }
+
+    pub(crate) fn requeue(&mut self, batch: Batch<I>) {
+        self.backlog.requeue(batch.to.id.addr(), batch.messages);
     }
 
     /// Returns the cached response to a query. For an unknown query it returns `Retry`, which tells
     /// the sender to transmit the query again.
     pub(crate) fn get(&self, from: &I::Addr, number: u32) -> &Response<Box<[u8]>> {
-        let entry = self.cache.get(&(from.clone(), number));
+        let entry = self.cache.get(from, number);
         entry.map_or(&Response::Retry, |entry| &entry.response)
     }
 
@@ -191,18 +247,33 @@ impl<I: Identity> IncomingQueries<I> {
         !self.unread.is_empty()
     }
 
+    /// Returns the oldest query of the caller whose turn it is.
     pub(crate) fn pop(&mut self, now: Instant) -> Option<UserQuery<I>> {
-        while let Some(mut query) = self.unread.pop_front() {
-            let key = (query.from.addr().clone(), query.number);
-            let entry = self.cache.get(&key);
-            let left = entry.map_or(Duration::ZERO, |entry| entry.expires_at.duration_since(now));
-            if left > CACHE_GRACE {
-                query.within = query.within.min(left - CACHE_GRACE);
+        loop {
+            let (addr, mut queries) = self.unread.pop()?;
+            let mut query = queries.pop_front()?;
+            self.unread.requeue(&addr, queries);
+            query.within = time_left(&self.cache, now, &addr, query.number);
+            if !query.within.is_zero() {
                 return Some(query);
             }
         }
-        None
     }
+}
+
+/// Returns the time until the caller of a query times out.
+fn time_left<I: Identity>(
+    cache: &ResponseCache<I>,
+    now: Instant,
+    addr: &I::Addr,
+    number: u32,
+) -> Duration {
+    let entry = cache.get(addr, number);
+    entry.map_or(Duration::ZERO, |entry| entry.deadline.duration_since(now))
+}
+
+const fn is_refusal(message: &Message) -> bool {
+    matches!(message, Message::Response(_, Reply::Refuse))
 }
 
 #[cfg(test)]
@@ -226,7 +297,7 @@ mod tests {
                 name: "load",
                 payload,
             };
-            incoming.receive(Instant::ZERO, from, query)
+            incoming.receive(Instant::ZERO, from, query, false)
         };
         assert_eq!(receive(&verified, b"old"), None);
         assert_eq!(receive(&unverified, b"new"), Some(Reply::Retry));

@@ -1,9 +1,13 @@
 //! Queries: request/response exchanges between members.
 
+mod backpressure;
+mod cache;
 pub(crate) mod incoming;
 mod numbering;
 pub(crate) mod outgoing;
+mod pacing;
 mod replay;
+mod round_robin;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -14,7 +18,7 @@ use crate::error::QueryError;
 use crate::outbox::{Message, Outbox, Peer, Reply};
 use crate::query::incoming::{IncomingQueries, UserQuery};
 use crate::query::outgoing::OutgoingQueries;
-use crate::wire::query::Response;
+use crate::wire::query::{Query, Response};
 
 /// Both ends of this node's queries. A query to the node itself passes through both.
 pub(crate) struct Queries<I: Identity> {
@@ -34,13 +38,30 @@ impl<I: Identity> Queries<I> {
     pub(crate) fn deliver_locally(&mut self, now: Instant, number: u32) {
         if let Some(pending) = self.outgoing.get(number)
             && let query = pending.to_wire(number, pending.millis(now))
-            && let Some(reply) = self.incoming.receive(now, &pending.to, query)
+            && let Some(reply) = self.incoming.receive(now, &pending.to, query, true)
         {
             let error = match reply {
                 Reply::Decline => QueryError::Unanswered,
-                Reply::Cached | Reply::Retry => QueryError::Busy,
+                Reply::Cached | Reply::Refuse | Reply::Retry => QueryError::Busy,
             };
             self.outgoing.complete(number, Err(error));
+        }
+    }
+
+    /// Handles a peer's query.
+    pub(crate) fn handle_query(
+        &mut self,
+        now: Instant,
+        from: &Peer<I>,
+        query: Query<'_>,
+        outbox: &mut Outbox<I>,
+    ) {
+        match self.incoming.receive(now, from, query, false) {
+            Some(reply) if reply == Reply::Decline || from.is_unverified() => {
+                outbox.push(from, Message::Response(query.number, reply));
+            }
+            Some(reply) => self.incoming.reply(from.id.addr(), query.number, reply),
+            None => {}
         }
     }
 
@@ -49,17 +70,12 @@ impl<I: Identity> Queries<I> {
         query: &UserQuery<I>,
         response: Response<Box<[u8]>>,
         local: &I::Addr,
-        outbox: &mut Outbox<I>,
     ) {
-        let Some(to) = self.incoming.set_response(query, response) else {
-            return;
-        };
-        let number = query.number;
-        if to.id.addr() != local {
-            return outbox.push(&to, Message::Response(number, Reply::Cached));
+        if query.from.addr() != local {
+            self.incoming.respond(query, response);
+        } else if self.incoming.remove_local(query) {
+            self.outgoing.complete(query.number, outcome(&response));
         }
-        let outcome = outcome(self.incoming.get(to.id.addr(), number));
-        self.outgoing.complete(number, outcome);
     }
 
     /// Handles a peer's response to an outgoing query.
@@ -77,18 +93,18 @@ impl<I: Identity> Queries<I> {
         };
         let had_token = pending.to.echo != 0;
         pending.to.echo = from.echo;
-        pending.is_rejected = *response == Response::Retry && had_token;
         // A request for address validation says nothing about the query's number.
         pending.is_silent &= *response == Response::Retry && !had_token;
-        match response {
-            Response::Done { .. } | Response::NoHandler => {
-                self.outgoing.complete(number, outcome(response))
-            }
-            Response::Retry if !had_token => {
-                let millis = pending.millis(now);
-                outbox.push(&pending.to, Message::Query { number, millis });
-            }
-            Response::Retry | Response::Pending => {}
+        let is_retry = *response == Response::Retry;
+        if is_retry && !had_token {
+            let millis = pending.millis(now);
+            outbox.push(&pending.to, Message::Query { number, millis });
+            return;
+        }
+        self.outgoing.on_response(number, is_retry);
+        if matches!(response, Response::Done { .. } | Response::NoHandler) {
+            self.outgoing.complete(number, outcome(response));
+            self.outgoing.release(now, from.id.addr());
         }
     }
 
@@ -99,7 +115,7 @@ impl<I: Identity> Queries<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
-        for number in self.outgoing.take_due(now) {
+        while let Some(number) = self.outgoing.next_due(now) {
             self.send_query(now, number, outbox, foca);
         }
     }

@@ -1,4 +1,4 @@
-//! Outgoing queries: pacing, retransmission and timeouts.
+//! Outgoing queries: transmission and timeouts.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -10,17 +10,18 @@ use foca_core::{Identity, Instant};
 use crate::config::{OUTGOING_QUERIES_MAX, QUERY_TIME_MAX};
 use crate::error::QueryError;
 use crate::outbox::Peer;
+use crate::query::backpressure::BusyPeers;
+use crate::query::incoming::PING_QUERY;
 use crate::query::numbering::Numbering;
+use crate::query::pacing::Pacer;
 use crate::wire::query::Query;
 
-/// Maximum number of queries sent per [`PACING_INTERVAL`]. The rest are delayed, so that the
-/// responses fit into the socket's receive buffer.
-const QUERIES_PER_INTERVAL: u32 = 64;
-const PACING_INTERVAL: Duration = Duration::from_millis(10);
+/// The part of [`OUTGOING_QUERIES_MAX`] that queries to busy peers cannot take.
+const RESERVED_QUERIES: usize = 1_024;
 
 /// Initial retransmission delay. It doubles after each attempt, up to [`BACKOFF_MAX`].
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
-const BACKOFF_MAX: Duration = Duration::from_secs(2);
+pub(super) const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
 /// An outgoing query that is waiting for its response.
 pub(crate) struct PendingQuery<I> {
@@ -29,17 +30,20 @@ pub(crate) struct PendingQuery<I> {
     name: Box<str>,
     payload: Box<[u8]>,
     deadline: Instant,
-    /// Time of the next transmission.
+    /// When half of the timeout has passed.
+    half_time: Instant,
+    /// Time of the next transmission, or else `deadline`.
     due: Instant,
     backoff: Duration,
-    /// Whether the peer is busy with other queries. This is inferred when its most recent response
-    /// rejects the query although our address has been validated.
-    pub(crate) is_rejected: bool,
     /// Whether the query has been transmitted, and the peer has neither accepted nor rejected it.
     pub(crate) is_silent: bool,
 }
 
 impl<I> PendingQuery<I> {
+    fn is_unsent(&self) -> bool {
+        self.backoff == BACKOFF_MIN
+    }
+
     pub(crate) fn to_wire(&self, number: u32, millis: u32) -> Query<'_> {
         Query {
             number,
@@ -59,37 +63,38 @@ impl<I> PendingQuery<I> {
 pub(crate) type Outcome = Result<Vec<u8>, QueryError>;
 
 /// Pending outgoing queries, and the results that the application has not read yet.
-pub(crate) struct OutgoingQueries<I> {
+pub(crate) struct OutgoingQueries<I: Identity> {
     pending: BTreeMap<u32, PendingQuery<I>>,
+    /// The pending queries, by `due`.
+    timers: BTreeSet<(Instant, u32)>,
+    pacer: Pacer,
+    busy: BusyPeers<I::Addr>,
     /// Queries that are held back until their destination shows whether it supports queries.
     pub(crate) held: BTreeSet<u32>,
     completed: VecDeque<(u32, Outcome)>,
     pub(crate) numbering: Numbering,
-    /// A lower bound on the time at which the next query must be transmitted or times out.
-    next: Instant,
-    /// Start of the latest pacing interval.
-    interval_start: Instant,
-    /// The number of queries scheduled in the pacing interval that begins at `interval_start`.
-    interval_queries: u32,
     pub(crate) repeated: u64,
+    pub(crate) rejected: u64,
 }
 
 impl<I: Identity> OutgoingQueries<I> {
     pub(crate) fn new(seed: u64, generation: u64, now: Instant) -> Self {
         Self {
             pending: BTreeMap::new(),
+            timers: BTreeSet::new(),
+            pacer: Pacer::default(),
+            busy: BusyPeers::new(),
             held: BTreeSet::new(),
             completed: VecDeque::new(),
             numbering: Numbering::new(seed, generation, now),
-            next: Instant::MAX,
-            interval_start: Instant::ZERO,
-            interval_queries: 0,
             repeated: 0,
+            rejected: 0,
         }
     }
 
-    pub(crate) const fn due(&self) -> Instant {
-        self.next
+    pub(crate) fn due(&self) -> Instant {
+        let timer = self.timers.first().map_or(Instant::MAX, |(due, _)| *due);
+        timer.min(self.pacer.due())
     }
 
     /// Registers a query and returns its number. A query to the `local` node is never transmitted.
@@ -101,7 +106,10 @@ impl<I: Identity> OutgoingQueries<I> {
         timeout: Duration,
         local: &I,
     ) -> Result<u32, QueryError> {
-        if self.pending.len() + self.completed.len() >= OUTGOING_QUERIES_MAX {
+        let must_wait = name != PING_QUERY && self.busy.is_busy(to.addr());
+        let reserved = if must_wait { RESERVED_QUERIES } else { 0 };
+        if self.pending.len() + self.completed.len() + reserved >= OUTGOING_QUERIES_MAX {
+            self.rejected += 1;
             return Err(QueryError::TooMany);
         }
         let mut number = self.numbering.draw(now);
@@ -109,38 +117,57 @@ impl<I: Identity> OutgoingQueries<I> {
         while self.pending.contains_key(&number) {
             number = self.numbering.draw(now);
         }
-        let deadline = now + timeout.min(QUERY_TIME_MAX);
-        let due = match to == local {
-            true => deadline,
-            false => self.reserve_interval(now).min(deadline),
-        };
-        self.next = self.next.min(due);
-        let pending = PendingQuery {
+        let timeout = timeout.min(QUERY_TIME_MAX);
+        let mut pending = PendingQuery {
             to: Peer::unsolicited(to.clone()),
             name: name.into(),
             payload: payload.into(),
-            deadline,
-            due,
+            deadline: now + timeout,
+            half_time: now + timeout / 2,
+            due: now,
             backoff: BACKOFF_MIN,
-            is_rejected: false,
             is_silent: false,
         };
+        if to == local {
+            pending.due = pending.deadline;
+        } else if must_wait {
+            pending.due = pending.half_time.min(now + BACKOFF_MIN);
+            self.busy.insert(to.addr(), (pending.half_time, number));
+        }
+        self.timers.insert((pending.due, number));
         self.pending.insert(number, pending);
         Ok(number)
     }
 
-    /// Reserves a place for a new query in the first pacing interval that has room, and returns the
-    /// start of that interval as the time to send the query.
-    fn reserve_interval(&mut self, now: Instant) -> Instant {
-        if self.interval_start + PACING_INTERVAL <= now {
-            self.interval_start = now;
-            self.interval_queries = 0;
-        } else if self.interval_queries == QUERIES_PER_INTERVAL {
-            self.interval_start = self.interval_start + PACING_INTERVAL;
-            self.interval_queries = 0;
+    /// Records any response to a query, and whether it says that the peer is busy.
+    pub(crate) fn on_response(&mut self, number: u32, is_refused: bool) {
+        self.pacer.on_response(number);
+        if let Some(PendingQuery { to, half_time, .. }) = self.pending.get(&number) {
+            match is_refused {
+                true => self.busy.insert(to.id.addr(), (*half_time, number)),
+                false => self.busy.remove(to.id.addr(), (*half_time, number)),
+            }
         }
-        self.interval_queries += 1;
-        self.interval_start
+    }
+
+    /// Makes the next waiting query due, because the peer has completed another.
+    pub(crate) fn release(&mut self, now: Instant, peer: &I::Addr) {
+        for (half_time, number) in self.busy.on_response(now, peer).into_iter().flatten() {
+            self.busy.remove(peer, (half_time, number));
+            self.schedule(number, now);
+            // Or it would wait again.
+            self.pending
+                .entry(number)
+                .and_modify(|pending| pending.is_silent = false);
+        }
+    }
+
+    fn schedule(&mut self, number: u32, due: Instant) {
+        if let Some(pending) = self.pending.get_mut(&number) {
+            self.timers.remove(&(pending.due, number));
+            pending.due = due.min(pending.deadline);
+            self.timers.insert((pending.due, number));
+        }
     }
 
     pub(crate) fn get(&self, number: u32) -> Option<&PendingQuery<I>> {
@@ -151,43 +178,68 @@ impl<I: Identity> OutgoingQueries<I> {
         self.pending.get_mut(&number)
     }
 
-    /// Fails the queries that have timed out, and returns the numbers of those to transmit now.
-    pub(crate) fn take_due(&mut self, now: Instant) -> Vec<u32> {
-        let mut due = Vec::new();
-        let mut timed_out = Vec::new();
-        if self.next > now {
-            return due;
-        }
-        for (number, pending) in &mut self.pending {
+    /// Fails the queries that have timed out, and returns the number of the next one to transmit.
+    pub(crate) fn next_due(&mut self, now: Instant) -> Option<u32> {
+        let number = self.handle_timers(now).or_else(|| {
+            let is_unsent = |number| {
+                self.pending
+                    .get(&number)
+                    .is_some_and(PendingQuery::is_unsent)
+            };
+            self.pacer.pop(now, is_unsent)
+        })?;
+        let pending = self.pending.get_mut(&number)?;
+        self.repeated += u64::from(!pending.is_unsent());
+        pending.is_silent |= pending.is_unsent();
+        let due = now + pending.backoff;
+        pending.backoff = (pending.backoff * 2).min(BACKOFF_MAX);
+        self.schedule(number, due);
+        Some(number)
+    }
+
+    /// Handles expired timers up to the first that asks for a retransmission, and returns its query.
+    fn handle_timers(&mut self, now: Instant) -> Option<u32> {
+        loop {
+            let &(_, number) = self.timers.first().filter(|(due, _)| *due <= now)?;
+            let pending = self.pending.get(&number)?;
+            let (peer, position) = (pending.to.id.addr(), (pending.half_time, number));
+            let is_waiting = self.busy.contains(peer, position);
+            // A busy peer sends a limited number of refusals, so silence may be one too.
+            let may_be_refused = is_waiting || pending.is_silent;
+            let responded_at = self.busy.responded_at(peer).filter(|_| may_be_refused);
             if pending.deadline <= now {
-                let error = match pending.is_rejected {
+                let error = match is_waiting && !pending.is_silent {
                     true => QueryError::Busy,
                     false => QueryError::NoAnswer,
                 };
-                timed_out.push((*number, error));
-            } else if pending.due <= now {
-                self.repeated += u64::from(pending.backoff > BACKOFF_MIN);
-                pending.is_silent |= pending.backoff == BACKOFF_MIN;
-                pending.due = (now + pending.backoff).min(pending.deadline);
-                pending.backoff = (pending.backoff * 2).min(BACKOFF_MAX);
-                due.push(*number);
+                self.complete(number, Err(error));
+            } else if responded_at.is_some_and(|at| now < at + BACKOFF_MIN) {
+                // The queue is moving.
+                self.busy.insert(peer, position);
+                self.schedule(number, now + BACKOFF_MIN);
+            } else {
+                self.busy.remove(peer, position);
+                if !pending.is_unsent() {
+                    return Some(number);
+                }
+                // Elections and round-trip times must not depend on the application's queries.
+                match &*pending.name {
+                    PING_QUERY => self.pacer.queue.push_front(number),
+                    _ => self.pacer.queue.push_back(number),
+                }
+                self.schedule(number, Instant::MAX);
             }
         }
-        for (number, error) in timed_out {
-            self.complete(number, Err(error));
-        }
-        let next = self.pending.values().map(|pending| pending.due).min();
-        self.next = next.unwrap_or(Instant::MAX);
-        due
     }
 
     /// Makes all pending queries to `addr` due now, so that they fail promptly if that peer has
     /// departed or restarted.
     pub(crate) fn wake(&mut self, now: Instant, addr: &I::Addr) {
-        for pending in self.pending.values_mut() {
-            if pending.to.id.addr() == addr {
-                pending.due = pending.due.min(now);
-                self.next = self.next.min(now);
+        for (number, pending) in &mut self.pending {
+            if pending.to.id.addr() == addr && pending.due > now {
+                self.timers.remove(&(pending.due, *number));
+                self.timers.insert((now, *number));
+                pending.due = now;
             }
         }
     }
@@ -199,24 +251,30 @@ impl<I: Identity> OutgoingQueries<I> {
     }
 
     pub(crate) fn fail_all(&mut self) {
-        for number in core::mem::take(&mut self.pending).into_keys() {
-            self.completed.push_back((number, Err(QueryError::Stopped)));
+        while let Some((&number, _)) = self.pending.first_key_value() {
+            self.complete(number, Err(QueryError::Stopped));
         }
-        self.held.clear();
-        self.next = Instant::MAX;
     }
 
     /// Removes a query without reporting a result. Returns whether it was still pending.
     pub(crate) fn cancel(&mut self, number: u32) -> bool {
+        let Some(pending) = self.pending.remove(&number) else {
+            return false;
+        };
         self.held.remove(&number);
-        let pending = self.pending.remove(&number);
-        if pending.as_ref().is_some_and(|pending| pending.is_silent) {
+        self.timers.remove(&(pending.due, number));
+        self.busy
+            .remove(pending.to.id.addr(), (pending.half_time, number));
+        if pending.is_silent {
             self.numbering.on_silence();
         }
-        pending.is_some()
+        true
     }
 
     pub(crate) fn pop(&mut self) -> Option<(u32, Outcome)> {
+        if self.completed.is_empty() {
+            self.completed.shrink_to(64);
+        }
         self.completed.pop_front()
     }
 }

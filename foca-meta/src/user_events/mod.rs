@@ -5,8 +5,9 @@
 
 pub(crate) mod log;
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
@@ -22,6 +23,13 @@ use crate::wire::entry::WireEvent;
 /// joined. This is the maximum number of such events. The newest are chosen, and anti-entropy
 /// spreads the rest. The limit leaves room for new events.
 const BACKLOG_GOSSIPED_MAX: usize = EVENTS_PENDING_MAX / 2;
+
+/// The cluster is busy while it sends [`EVENTS_MAX`] events within this many milliseconds.
+const BUSY_MILLIS: u32 = 10_000;
+
+/// Maximum number of pending events of all senders in a busy cluster. With more, events would be
+/// evicted before they have spread, and their senders would replace them ever faster.
+const SHARED_PENDING_MAX: usize = EVENTS_MAX / 4;
 
 pub(crate) struct UserEvents<I> {
     pub(crate) log: EventLog<I>,
@@ -59,14 +67,32 @@ impl<I: Identity> UserEvents<I> {
     }
 
     /// Queues a local event for [`publish`](Self::publish).
-    pub(crate) fn add(&mut self, bytes: &[u8], replica: &Replica<I>) -> Result<(), EventError> {
+    pub(crate) fn add(
+        &mut self,
+        now: Instant,
+        bytes: &[u8],
+        replica: &mut Replica<I>,
+    ) -> Result<(), EventError> {
         let events = self.log.keys().filter_map(|key| replica.store.get(key));
         let pending = events.filter(|item| item.rounds_left > 0 && item.owner == replica.local_id);
-        if pending.count() + self.drafts.len() >= EVENTS_PENDING_MAX {
+        if pending.count() + self.drafts.len() >= self.pending_max(now, replica) {
+            replica.stats.events_rejected += 1;
             return Err(EventError::TooMany);
         }
         self.drafts.push_back(bytes.into());
         Ok(())
+    }
+
+    /// Returns how many events this node may have pending. In a busy cluster, senders get equal parts.
+    fn pending_max(&self, now: Instant, replica: &Replica<I>) -> usize {
+        let is_recent = |age: Age| age.millis_at(now + self.suspended) < BUSY_MILLIS;
+        let events = self.log.keys().filter_map(|key| replica.store.get(key));
+        let recent = events.take_while(|event| event.age.is_some_and(is_recent));
+        let senders = Vec::from_iter(recent.map(|event| event.owner.addr()));
+        if senders.len() < EVENTS_MAX {
+            return EVENTS_PENDING_MAX;
+        }
+        (SHARED_PENDING_MAX / BTreeSet::from_iter(senders).len()).clamp(1, EVENTS_PENDING_MAX)
     }
 
     /// Gossips this node's pending events once its Lamport clock is synchronized. Without peers,

@@ -134,7 +134,9 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
             }
             Message::Response(number, reply) => {
                 let response = match reply {
-                    Reply::Cached => self.queries.incoming.get(self.to.id.addr(), number),
+                    Reply::Cached | Reply::Refuse => {
+                        self.queries.incoming.get(self.to.id.addr(), number)
+                    }
                     Reply::Decline => &Response::NoHandler,
                     Reply::Retry => &Response::Retry,
                 };

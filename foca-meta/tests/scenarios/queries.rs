@@ -274,21 +274,27 @@ fn queries_are_paced() {
     // Let all members learn that their peers support queries, so that none is held back.
     network.run_for(seconds(20));
     let sent = count(&mut network, b"echo");
-    let numbers: Vec<u32> = (0..200)
-        .map(|n| {
-            query(&mut network, (0, 1 + n % 7), ("echo", b""), seconds(5)).expect("query accepted")
-        })
-        .collect();
+    let send_all = |network: &mut Hosts, name| -> Vec<u32> {
+        let send = |n: u16| query(network, (0, 1 + n % 7), (name, b""), seconds(5));
+        (0..200)
+            .map(send)
+            .map(|sent| sent.expect("query accepted"))
+            .collect()
+    };
+    // Each response makes room for the next query.
+    let numbers = send_all(&mut network, "echo");
+    assert_eq!(sent.get(), 64);
+    network.run_for(millis(16));
+    let is_answered = |number: &u32| response(&network, 0, *number).is_some();
+    assert!(numbers.iter().all(is_answered));
+    // Without responses, time does.
+    let sent = count(&mut network, b"slow");
+    send_all(&mut network, "slow");
     for turn in 1..=4 {
         network.run_for(millis(1));
         assert_eq!(sent.get(), 200.min(64 * turn));
         network.run_for(millis(9));
     }
-    assert!(
-        { numbers }
-            .iter()
-            .all(|number| response(&network, 0, *number).is_some())
-    );
     let too_many = (0..=OUTGOING_QUERIES_MAX).find_map(|_| {
         let sent = query(&mut network, (0, 1), ("slow", b""), seconds(5));
         sent.err()
@@ -604,4 +610,38 @@ fn pings_and_queries_do_not_crowd_each_other_out() {
     let own = query(&mut network, (0, 0), ping, seconds(1)).expect("query accepted");
     let (_, result) = response(&network, 0, own).expect("query completed");
     assert_eq!(result, Err(QueryError::Unanswered));
+}
+
+/// Rule: ASK-4
+#[test]
+fn slow_queries_do_not_block_reserved_names_or_the_node_itself() {
+    let mut network = members(3, 16, Link::default());
+    for to in [0, 1] {
+        for _ in 0..100 {
+            query(&mut network, (0, to), ("slow", b""), seconds(60)).expect("query accepted");
+        }
+    }
+    network.run_for(seconds(1));
+    assert_eq!(queries(&network, 0), 100);
+    assert_eq!(queries(&network, 1), QUERIES_PER_MEMBER_MAX);
+    query(&mut network, (0, 1), ("_status", b""), seconds(3)).expect("query accepted");
+    network.run_for(millis(300));
+    assert_eq!(queries(&network, 1), QUERIES_PER_MEMBER_MAX + 1);
+}
+
+/// Rule: ASK-3
+#[test]
+fn response_is_kept_until_the_timeout() {
+    let mut network = members(3, 17, Link::default());
+    let number = query(&mut network, (0, 1), ("slow", b"x"), seconds(60)).expect("query accepted");
+    network.run_for(seconds(1));
+    network.partition(|from, to| {
+        [*from, *to] == [addr(0), addr(1)] || [*to, *from] == [addr(0), addr(1)]
+    });
+    respond_to_all(&mut network, 1, "slow", 0);
+    network.run_for(seconds(55));
+    network.heal();
+    network.run_for(seconds(4));
+    let (_, result) = response(&network, 0, number).expect("query completed");
+    assert_eq!((result, queries(&network, 1)), (Ok(b"x".into()), 1));
 }

@@ -115,8 +115,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I,
 /// A stream of incoming queries. Created by [`Handle::queries`].
 ///
 /// All streams of a node share one queue, and each query goes to one of them unless it has timed
-/// out. The queue holds 4,096 queries, at most 32 per sender. When it is full, senders retry until
-/// their timeout.
+/// out. Senders take turns. Up to 4,096 queries can await a response, and 32 of each peer. Further
+/// ones wait at their sender until their timeout.
 pub struct Queries<
     I: Addressable = NodeId,
     C: Codec<I> = PostcardCodec,

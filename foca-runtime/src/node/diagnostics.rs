@@ -6,6 +6,7 @@ use crate::log_throttle::LogThrottle;
 use crate::node::extension::Extension;
 use crate::node::isolation::IsolationDetector;
 use crate::node::name_conflict::NameConflict;
+use crate::node::overload_log::OverloadLog;
 use crate::node::probe_failures::ProbeFailureLog;
 use crate::node::reject_log::RejectLog;
 use crate::node::slow_network::SlowNetwork;
@@ -17,6 +18,7 @@ pub(crate) struct Diagnostics<I: Addressable> {
     pub(super) rejects: RejectLog<Endpoint<I>>,
     pub(super) name_conflict: NameConflict<I>,
     slow_network: SlowNetwork,
+    overload: OverloadLog,
     /// Throttles the warning that peers suspected this node.
     suspicion_log: LogThrottle,
 }
@@ -29,6 +31,7 @@ impl<I: Addressable> Diagnostics<I> {
             rejects: RejectLog::new(),
             name_conflict: NameConflict::new(now),
             slow_network: SlowNetwork::default(),
+            overload: OverloadLog::new(now),
             suspicion_log: LogThrottle::default(),
         }
     }
@@ -50,6 +53,9 @@ impl<I: Addressable> Diagnostics<I> {
         extension: &Extension<I>,
     ) {
         self.rejects.handle_timeout(now);
+        if let Some(meta) = &extension.meta {
+            self.overload.check(now, || meta.stats());
+        }
         if let Some(name) = extension.name() {
             self.name_conflict
                 .check(now, name, foca, extension.meta.as_deref());

@@ -7,6 +7,7 @@ mod isolation;
 pub(crate) mod leave;
 mod metadata;
 pub(crate) mod name_conflict;
+mod overload_log;
 pub(crate) mod probe_failures;
 mod reject_log;
 mod rollback;

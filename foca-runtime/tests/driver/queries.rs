@@ -1,14 +1,17 @@
 //! Queries and responses through the public API.
 
+use std::iter::{once, repeat};
 use std::pin::pin;
 use std::time::Duration;
 
 use foca_runtime::io::Instant;
 use foca_runtime::limits::RESPONSE_BYTES_MAX;
 use foca_runtime::protocol::Node;
-use foca_runtime::{NodeConfig, NodeId, PostcardCodec, QueryError};
+use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec, QueryError};
 
-use crate::sim::{Member, Net};
+use crate::log::Log;
+use crate::mock_io::{MockMember, WALL_CLOCK};
+use crate::sim::{Member, MemberHandle, Net};
 use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -157,4 +160,109 @@ fn stall_starts_new_query_numbers_once() {
     node.handle_suspension(5 * SECOND);
     assert!(!is_next(&mut node, now));
     assert!(is_next(&mut node, now));
+}
+
+/// Runs two members for `duration`, and lets `load` act on them whenever time has passed. Returns
+/// their log.
+fn log_under_load(
+    duration: Duration,
+    mut load: impl FnMut(&MemberHandle, &MemberHandle),
+) -> String {
+    let log = Log::begin();
+    let net = Net::new();
+    let (mut first, mut second) = net.pair();
+    let handles = [first.handle.clone(), second.handle.clone()];
+    handles.iter().for_each(|handle| drop(handle.queries()));
+    net.run(&mut [&mut first, &mut second], 5 * SECOND);
+    for _ in 0..duration.as_millis() / 100 {
+        load(&handles[0], &handles[1]);
+        net.run(&mut [&mut first, &mut second], SECOND / 10);
+    }
+    log.text()
+}
+
+/// Returns a load that sends the next of `counts` queries each time, to which
+/// the peer responds with `response`.
+fn queries(
+    mut counts: impl Iterator<Item = usize>,
+    response: Option<&[u8]>,
+) -> impl FnMut(&MemberHandle, &MemberHandle) {
+    let mut incoming = None;
+    let mut pending = Vec::new();
+    move |caller, responder| {
+        let incoming = incoming.get_or_insert_with(|| responder.queries());
+        while let Some(response) = response
+            && let Some(Some(query)) = now_or_never(incoming.next())
+        {
+            assert_eq!(query.respond(response), Ok(()));
+        }
+        for _ in 0..counts.next().unwrap_or(0) {
+            let (caller, to) = (caller.clone(), responder.identity());
+            let mut query =
+                Box::pin(async move { caller.query(&to, "get", b"", 9 * SECOND).await });
+            if now_or_never(query.as_mut()).is_none() {
+                pending.push(query);
+            }
+        }
+    }
+}
+
+/// Rule: ASK-11
+#[test]
+fn lasting_overload_names_its_limit_once() {
+    let logs = [
+        (
+            "QUERIES_PER_MEMBER_MAX",
+            log_under_load(15 * SECOND, queries(repeat(2), None)),
+        ),
+        (
+            "`answers_bytes_per_second`",
+            log_under_load(15 * SECOND, queries(repeat(32), Some(&[0; 1_024]))),
+        ),
+        (
+            "EVENTS_PENDING_MAX",
+            log_under_load(
+                15 * SECOND,
+                |sender, _| while sender.send_event(&7).is_ok() {},
+            ),
+        ),
+    ];
+    for (limit, log) in logs {
+        assert_eq!(log.matches(limit).count(), 1, "{limit}: {log}");
+    }
+}
+
+/// Rule: ASK-11
+#[test]
+fn burst_causes_no_warning() {
+    let counts = once(200).chain(repeat(1));
+    let log = log_under_load(15 * SECOND, queries(counts, Some(b"small")));
+    assert!(!log.contains("queries"), "{log}");
+}
+
+/// Rule: ASK-8
+#[test]
+fn clock_jump_starts_new_query_numbers_despite_a_fixed_random_seed() {
+    let net = Net::new();
+    let mut caller = MockMember::new(&net, Config::simple(), &[]);
+    let mut responder = net.member(1);
+    let _queries = (caller.handle.queries(), responder.handle.queries());
+    caller.run(&mut [&mut responder], 30 * SECOND);
+    net.socket(1, |socket| socket.is_held = true);
+    let (node, to) = (caller.handle.clone(), responder.handle.identity());
+    let mut next_number = || {
+        let mut query = pin!(node.query(&to, "marker", b"", SECOND));
+        assert!(now_or_never(query.as_mut()).is_none());
+        caller.run(&mut [&mut responder], SECOND / 100);
+        let (datagram, _) = net
+            .socket(1, |socket| socket.held.pop())
+            .expect("the query");
+        let name = datagram.windows(6).position(|window| window == b"marker");
+        let number = datagram[name.expect("the query") - 9..].first_chunk();
+        u32::from_be_bytes(*number.expect("four bytes"))
+    };
+    let first = next_number();
+    assert_eq!(next_number(), first.wrapping_add(1));
+    WALL_CLOCK.set(WALL_CLOCK.get() + 3_600 * SECOND);
+    assert_ne!(next_number(), first.wrapping_add(2));
 }

@@ -1,0 +1,212 @@
+//! A simulated member whose application generates load, and checks what it gets.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use foca_codec::{CheckedEnvelope, PostcardCodec};
+use foca_core::{Config, Event, Foca, Instant, Member as Record, Setup};
+use foca_core_support::{Id, Node, Policy, id_gen, millis};
+use foca_meta::{Meta, MetaSettings, QueryError, UserQuery};
+use foca_sim_network::Machine;
+
+/// All queries go to this member.
+pub(crate) const RESPONDER: u16 = 0;
+
+pub(crate) type Outcome = Result<Vec<u8>, QueryError>;
+
+/// How a member sends queries.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Load {
+    None,
+    /// This many tasks, each of which sends a query when its previous one has ended.
+    Tasks(usize),
+    /// This many queries a second, whatever becomes of them.
+    Rate(u32),
+}
+
+/// How long the responder's application takes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Handler {
+    /// It reads a query only when it has responded to the previous one.
+    Serial(Duration),
+    Concurrent(Duration),
+}
+
+/// What a member has seen since the report was last taken.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Report {
+    pub(crate) answered: u64,
+    pub(crate) failed: u64,
+    pub(crate) slowest: Duration,
+    pub(crate) suspicions: u64,
+    pub(crate) events_sent: u64,
+    pub(crate) events_received: u64,
+}
+
+pub(crate) struct Member {
+    pub(crate) foca: Node,
+    pub(crate) meta: Meta<Id>,
+    pub(crate) load: Load,
+    pub(crate) timeout: Duration,
+    pub(crate) handler: Handler,
+    pub(crate) response_bytes: usize,
+    pub(crate) report: Report,
+    /// The result of a query that is not part of the load.
+    pub(crate) other_result: Option<Outcome>,
+    /// The payload of the next query. Its upper half is unique to this process.
+    serial: u64,
+    next_query: Instant,
+    pending: BTreeMap<u32, (u64, Instant)>,
+    running: VecDeque<(Instant, UserQuery<Id>)>,
+    /// A bit for each payload that has been delivered.
+    delivered: BTreeMap<u64, u128>,
+}
+
+impl Member {
+    pub(crate) fn new(
+        id: Id,
+        peers: &[Id],
+        settings: MetaSettings,
+        seed: u32,
+        now: Instant,
+    ) -> Self {
+        let config = Config::lan().with(|config| config.extensions = true);
+        let setup = Setup {
+            identity: id,
+            config: config.expect("valid"),
+            codec: PostcardCodec,
+            broadcasts: Policy::default(),
+            envelope: Box::new(CheckedEnvelope::default()),
+            seed: seed.into(),
+        };
+        let mut foca = Foca::new(setup, now).expect("valid");
+        let peers = peers.iter().filter(|peer| **peer != id);
+        foca.restore(now, peers.map(|peer| Record::alive(*peer)));
+        Self {
+            meta: Meta::new(settings, seed.into(), now, &foca),
+            foca,
+            load: Load::None,
+            timeout: millis(10_000),
+            handler: Handler::Serial(Duration::ZERO),
+            response_bytes: 16,
+            report: Report::default(),
+            other_result: None,
+            serial: u64::from(seed) << 32,
+            next_query: now,
+            pending: BTreeMap::new(),
+            running: VecDeque::new(),
+            delivered: BTreeMap::new(),
+        }
+    }
+
+    /// Runs the application.
+    pub(crate) fn step(&mut self, now: Instant) {
+        while let Some(event) = self.foca.poll_event() {
+            self.meta.handle_event(now, &event, &self.foca);
+            self.report.suspicions += u64::from(matches!(event, Event::MemberSuspect(_)));
+        }
+        while self.meta.poll_change().is_some() {}
+        while self.meta.poll_user_event().is_some() {
+            self.report.events_received += 1;
+        }
+        self.serve(now);
+        while let Some((number, result)) = self.meta.poll_response() {
+            let Some((serial, sent)) = self.pending.remove(&number) else {
+                assert_eq!(self.other_result.replace(result), None);
+                continue;
+            };
+            self.report.slowest = self.report.slowest.max(now.duration_since(sent));
+            match result {
+                Ok(bytes) => {
+                    assert_eq!(bytes[..8], serial.to_le_bytes(), "another query's response");
+                    self.report.answered += 1;
+                }
+                Err(_) => self.report.failed += 1,
+            }
+        }
+        match self.load {
+            Load::None => self.next_query = now,
+            Load::Tasks(tasks) => (self.pending.len()..tasks).for_each(|_| self.query(now)),
+            Load::Rate(rate) => {
+                while self.next_query <= now {
+                    self.next_query = self.next_query + millis(1_000) / rate;
+                    self.query(now);
+                }
+            }
+        }
+    }
+
+    fn query(&mut self, now: Instant) {
+        self.serial += 1;
+        let request = ("get", &self.serial.to_le_bytes()[..]);
+        let to = id_gen(RESPONDER, 1);
+        match self
+            .meta
+            .query(now, &to, request, self.timeout, &mut self.foca)
+        {
+            Ok(number) => drop(self.pending.insert(number, (self.serial, now))),
+            Err(_) => self.report.failed += 1,
+        }
+    }
+
+    fn serve(&mut self, now: Instant) {
+        let (Handler::Serial(delay) | Handler::Concurrent(delay)) = self.handler;
+        loop {
+            while self.running.front().is_some_and(|(done, _)| *done <= now) {
+                let (_, query) = self.running.pop_front().expect("a query");
+                let mut bytes = query.payload.clone();
+                bytes.resize(self.response_bytes, 0);
+                assert_eq!(self.meta.respond(&query, 0, &bytes, &self.foca), Ok(()));
+            }
+            if matches!(self.handler, Handler::Serial(_)) && !self.running.is_empty() {
+                return;
+            }
+            let Some(query) = self.meta.poll_query(now) else {
+                return;
+            };
+            let serial = u64::from_le_bytes(query.payload[..].try_into().expect("eight bytes"));
+            let bits = self.delivered.entry(serial / 128).or_default();
+            assert_eq!(
+                *bits >> (serial % 128) & 1,
+                0,
+                "a query was delivered twice"
+            );
+            *bits |= 1 << (serial % 128);
+            self.running.push_back((now + delay, query));
+        }
+    }
+}
+
+impl Machine for Member {
+    type Addr = SocketAddr;
+
+    fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
+        if self.foca.handle_datagram(now, datagram).is_ok() {
+            self.meta.handle_extension(now, &mut self.foca);
+        }
+        self.step(now);
+    }
+
+    fn handle_timeout(&mut self, now: Instant) {
+        self.foca.handle_timeout(now);
+        self.meta.handle_timeout(now, &mut self.foca);
+        self.step(now);
+    }
+
+    fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
+        let sent = self.foca.poll_transmit(now, out);
+        let sent = sent.map(|sent| (*sent.to, sent.len));
+        sent.or_else(|| self.meta.poll_transmit(now, &mut self.foca, out))
+    }
+
+    fn poll_timeout(&self) -> Option<Instant> {
+        let deadlines = [
+            self.foca.poll_timeout(),
+            self.meta.poll_timeout(),
+            matches!(self.load, Load::Rate(_)).then_some(self.next_query),
+            self.running.front().map(|(done, _)| *done),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+}

@@ -1,0 +1,100 @@
+//! Warnings about limits that keep refusing or delaying queries, events or metadata.
+
+use std::time::Duration;
+
+use foca_core::Instant;
+use foca_meta::MetaStats;
+
+use crate::log_throttle::LogThrottle;
+
+/// Minimum interval between samples. A refused query is retransmitted at least this often.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A limit is reported once it was reached in this many consecutive intervals.
+const INTERVALS_MIN: u8 = 3;
+
+struct Limit {
+    counter: fn(&MetaStats) -> u64,
+    warning: &'static str,
+}
+
+const LIMITS: [Limit; 7] = [
+    Limit {
+        counter: |stats| stats.answers_limited,
+        warning: "responses to queries, or to requests for metadata and events, are delayed or dropped by the rate \
+                  limit (answers_limited): raise `answers_bytes_per_second`, and `bytes_per_second_max` if it is set, \
+                  or serve large and frequent requests on a port of your own",
+    },
+    Limit {
+        counter: |stats| stats.questions_refused,
+        warning: "incoming queries are refused, because 32 of one peer (QUERIES_PER_MEMBER_MAX) or its share of \
+                  4,096 (INCOMING_QUERIES_MAX) await a response (questions_refused): respond faster, or send fewer at once",
+    },
+    Limit {
+        counter: |stats| stats.queries_cache_full,
+        warning: "incoming queries are refused, because the response cache of 32 MiB is full (queries_cache_full): \
+                  use smaller responses or shorter timeouts, or serve them on a port of your own",
+    },
+    Limit {
+        counter: |stats| stats.queries_rejected,
+        warning: "outgoing queries are rejected, because about 16,384 (OUTGOING_QUERIES_MAX) await a response \
+                  (queries_rejected): send fewer, or use shorter timeouts",
+    },
+    Limit {
+        counter: |stats| stats.events_rejected,
+        warning: "user events are rejected, because earlier ones are still being gossiped (EVENTS_PENDING_MAX, \
+                  events_rejected): a cluster carries about 100 a second, so combine them or send fewer",
+    },
+    Limit {
+        counter: |stats| stats.events_missed,
+        warning: "user events are lost, because 512 later ones (EVENTS_MAX) overtook them (events_missed): send fewer \
+                  at once",
+    },
+    Limit {
+        counter: |stats| stats.values_refused,
+        warning: "peers' metadata is rejected, because the store is full (values_refused): make it smaller, or raise \
+                  `values_bytes_max`",
+    },
+];
+
+#[derive(Default)]
+struct Streak {
+    /// The counter at the previous sample.
+    count: u64,
+    intervals: u8,
+    log: LogThrottle,
+}
+
+pub(super) struct OverloadLog {
+    next_sample: Instant,
+    streaks: [Streak; LIMITS.len()],
+}
+
+impl OverloadLog {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            next_sample: now,
+            streaks: Default::default(),
+        }
+    }
+
+    /// Takes a sample if one is due. It needs no timer, because a node under load is not idle.
+    pub(super) fn check(&mut self, now: Instant, stats: impl FnOnce() -> MetaStats) {
+        if now < self.next_sample {
+            return;
+        }
+        self.next_sample = now + SAMPLE_INTERVAL;
+        let stats = stats();
+        for (limit, streak) in LIMITS.iter().zip(&mut self.streaks) {
+            let count = (limit.counter)(&stats);
+            streak.intervals = match count > streak.count {
+                true => streak.intervals.saturating_add(1),
+                false => 0,
+            };
+            streak.count = count;
+            if streak.intervals >= INTERVALS_MIN && streak.log.admit(now) {
+                tracing::warn!("{}", limit.warning);
+            }
+        }
+    }
+}
