@@ -5,15 +5,17 @@
 //! next [`update`](Engine::update).
 
 use std::borrow::BorrowMut;
+use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
-use foca_meta::{PING_QUERY, QueryError, UserEvent};
+use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, State, Status};
+use foca_meta::{Meta, PING_QUERY, QueryError, UserEvent};
 
-use crate::Addressable;
 use crate::config::{Retention, stall_min, tolerated_pause};
 use crate::election::campaign::Turn;
 use crate::election::campaign_id::CampaignId;
+use crate::election::handover::SHORT_LIVED;
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
 use crate::election::state::ElectionState;
@@ -22,7 +24,8 @@ use crate::node::Node;
 use crate::node::leave::{Stage, flush_deadline};
 use crate::notify::Wakers;
 use crate::rtt::RttTable;
-use crate::view::publisher::Publisher;
+use crate::view::publisher::{MemberChange, Publisher};
+use crate::{Addressable, MemberView};
 
 /// The longest pause of its quorum that a candidate waits for. A leader on the minority side of a
 /// partition must stop soon, because a firewall that rejects probes voids the majority's tolerance.
@@ -36,6 +39,9 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) rtts: RttTable<I>,
     retention: Retention,
     stability: Stability,
+    /// The metadata that this node has published within the handover delay, and since when. Only
+    /// the filter of a later election can tell whether a change made it a candidate.
+    own_values: VecDeque<(Instant, Option<Arc<[u8]>>)>,
     /// The total time that the machine had been suspended at the most recent stall.
     pub(crate) suspended: Duration,
     phase: Phase,
@@ -75,6 +81,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             rtts: RttTable::new(node.random_seed()),
             node,
             observers: None,
+            own_values: VecDeque::new(),
             retention,
             suspended: Duration::ZERO,
             phase: Phase::Running,
@@ -123,14 +130,12 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Drains the node into the view, and the view into the election, and applies the election's
     /// actions to the node.
     pub(crate) fn update(&mut self) {
+        self.record_own_value();
         let now = self.node.now();
         let node = &mut self.node;
         let mut observers = Observers::of(&mut self.observers);
         let first = self.member_events.len();
         while let Some(event) = node.poll_event() {
-            if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
-                self.stability.on_change(now);
-            }
             self.rtts.on_event(&event, node);
             self.member_events.push(event);
         }
@@ -142,9 +147,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             }
         }
         while let Some(addr) = node.poll_meta_change() {
-            if addr == *node.identity().addr() {
-                self.stability.on_change(now);
-            }
             if let Some(observers) = &mut observers {
                 observers.publisher.refresh_meta(node, &addr);
             }
@@ -167,6 +169,19 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             self.responses.push((query_id, response));
         }
         self.run_election();
+    }
+
+    fn record_own_value(&mut self) {
+        let now = self.node.now();
+        let value = self.node.meta().and_then(Meta::published);
+        match self.own_values.back_mut() {
+            Some((_, last)) if last.as_ref().map(Arc::as_ptr) == value.map(Arc::as_ptr) => return,
+            Some((at, last)) if now < *at + SHORT_LIVED => *last = value.cloned(),
+            Some(_) | None => self.own_values.push_back((now, value.cloned())),
+        }
+        let is_old = |(at, _): &(Instant, _)| *at + self.node.config().handover_delay <= now;
+        let old = self.own_values.partition_point(is_old);
+        self.own_values.drain(..old.saturating_sub(1));
     }
 
     fn run_election(&mut self) {
@@ -278,14 +293,21 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         if !self.is_member() {
             return None;
         }
+        self.record_own_value();
         let now = self.node.now();
         let observers = Observers::of(&mut self.observers)?;
         if observers.election.is_none() {
             // Starts the periodic readiness check.
             self.node.readiness(now);
             let participants = observers.publisher.report_changes(&self.node);
-            let election =
-                ElectionState::new(now, self.node.identity(), &self.stability, participants);
+            let mut election = ElectionState::new(now, self.node.identity(), participants);
+            // A single value is no change, and a node without metadata must announce no entry.
+            for (at, value) in self.own_values.iter().filter(|_| self.own_values.len() > 1) {
+                let member = MemberView::new(self.node.identity().clone(), State::Alive, true);
+                let member = member.with_meta(value.as_ref(), self.node.meta_decoder());
+                let bytes = value.as_ref().map_or(0, |value| value.len() as u32);
+                election.on_change(*at, MemberChange::Published { member, bytes });
+            }
             observers.election = Some(Box::new(election));
         }
         self.update();
@@ -319,13 +341,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             self.on_stall();
         }
         self.elect(|_, _| ())?;
-        let Observers {
-            publisher,
-            election,
-        } = Observers::of(&mut self.observers)?;
-        election
-            .as_mut()?
-            .standings(campaign, quorum, publisher.view().clone())
+        let observers = Observers::of(&mut self.observers)?;
+        let view = observers.publisher.view().clone();
+        let election = observers.election.as_mut()?;
+        election.standings(campaign, quorum, view)
     }
 
     /// Restarts the handover delay, because the view may be stale after a stall of the process.

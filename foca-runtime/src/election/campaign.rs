@@ -33,8 +33,9 @@ pub(crate) struct Campaign<I> {
     candidacies: Arc<Candidacies<I>>,
     /// The number of candidates that cannot be pinged, because they publish no election record.
     unrecorded: usize,
-    /// The greatest fencing token that an earlier leader may have used.
-    token_floor: u64,
+    /// Whether the most recent read found this node leading, and no successor has appeared since.
+    pub(crate) is_in_term: bool,
+    candidate_since: Option<Instant>,
     pub(crate) turn: Turn,
     /// The start of a handover delay that applies to this election alone.
     pub(crate) paused_at: Option<Instant>,
@@ -52,7 +53,8 @@ impl<I: Addressable> Campaign<I> {
             quorum: 1,
             candidacies: Arc::default(),
             unrecorded: 0,
-            token_floor: 0,
+            is_in_term: false,
+            candidate_since: None,
             turn: Turn::Waiting,
             paused_at: None,
             demotions: Demotions::default(),
@@ -77,6 +79,8 @@ impl<I: Addressable> Campaign<I> {
         let candidacies = Arc::make_mut(&mut self.candidacies);
         candidacies.retain(|_, (member, _)| context.members.contains(member.id.addr()));
         candidacies.append(&mut tally.candidacies);
+        let is_candidate = self.accepts(context.members.local()) == Some(true);
+        self.candidate_since = is_candidate.then(|| self.candidate_since.unwrap_or(context.now));
         self.legacy_successor = tally.legacy_successor;
         let Some(overtaken) = tally.overtaken.filter(|_| is_current) else {
             return;
@@ -92,18 +96,6 @@ impl<I: Addressable> Campaign<I> {
                 .into_iter()
                 .for_each(|position| self.demotions.insert(position));
         }
-    }
-
-    /// Returns the token that a leader must exceed. Call it before [`update`](Self::update), because
-    /// a leader's token may arrive together with the end of its candidacy.
-    pub(crate) fn raise_token_floor(&mut self, records: &Records<I>, floor: u64) -> u64 {
-        let candidates = records
-            .peers
-            .values()
-            .filter(|peer| peer.record.token > 0 && self.accepts(&peer.id) == Some(true));
-        let tokens = candidates.map(|peer| peer.record.token);
-        self.token_floor = tokens.fold(floor.max(self.token_floor), u64::max);
-        self.token_floor
     }
 
     /// Logs the obstacles that an election cannot overcome by itself.
@@ -125,6 +117,12 @@ impl<I: Addressable> Campaign<I> {
                 "the election has no leader, because too few active members match its filter"
             ),
         }
+    }
+
+    /// Returns since when this node has been a candidate. That ends when the last handle is dropped.
+    pub(crate) fn candidate_since(&mut self) -> Option<Instant> {
+        self.candidate_since.take_if(|_| self.id.is_dropped());
+        self.candidate_since
     }
 
     pub(crate) fn dropped(&self) -> Option<Dropped<I>> {

@@ -1,8 +1,7 @@
-//! The identity of an election across the application's handles.
+//! Recognition of an election by the results of its filter.
 //!
-//! An application may create a handle for each call, and filters cannot be compared. So a new handle
-//! continues the campaign of a dropped one if it has the same quorum, and its filter gives
-//! the same results.
+//! This serves only the deprecated `leading`, and a handle that replaces a dropped one. Filters
+//! cannot be compared, so either continues a dropped campaign that has the same quorum and results.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

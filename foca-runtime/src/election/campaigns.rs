@@ -1,6 +1,7 @@
 //! The decisions that involve all elections of a node, which share one rank.
 
 use std::collections::BTreeSet;
+use std::mem::replace;
 use std::ops::RangeBounds;
 use std::time::Duration;
 
@@ -23,10 +24,14 @@ const DROPPED_CAMPAIGNS_MAX: usize = 256;
 /// have replaced its filter, and an obsolete term would keep this node from stepping down.
 const ABANDONED_AFTER: Duration = Duration::from_secs(600);
 
+/// How long two handles may make this node a candidate before it warns. One may replace the other.
+const REPLACED_WITHIN: Duration = Duration::from_secs(5);
+
 pub(crate) struct Campaigns<I> {
     /// The least recently read comes first.
     all: Vec<Campaign<I>>,
     pub(crate) evicted: u64,
+    has_warned: bool,
 }
 
 impl<I: Addressable> Campaigns<I> {
@@ -34,6 +39,7 @@ impl<I: Addressable> Campaigns<I> {
         Self {
             all: Vec::new(),
             evicted: 0,
+            has_warned: false,
         }
     }
 
@@ -149,6 +155,7 @@ impl<I: Addressable> Campaigns<I> {
     /// Ends this node's turn wherever the peer that has published a new token may have taken over.
     pub(crate) fn on_token(&mut self, addr: MemberKey, records: &Records<I>) {
         for campaign in &mut self.all {
+            campaign.is_in_term &= !campaign.is_candidate(addr);
             // Up to version 0.1.2, a peer heeds the demotions of other elections too.
             if campaign.turn != Turn::Waiting
                 && campaign.is_candidate(addr)
@@ -162,12 +169,9 @@ impl<I: Addressable> Campaigns<I> {
 
     /// Restarts the handover delay of one election. A handle that was never read may stand for any.
     pub(crate) fn pause(&mut self, now: Instant, id: &CampaignId) {
-        let rejected = self.get(id);
-        rejected.paused_at = Some(now);
-        if rejected.is_unread() {
-            for campaign in &mut self.all {
-                campaign.paused_at = Some(now);
-            }
+        let is_unread = self.get(id).is_unread();
+        for campaign in self.all.iter_mut().filter(|one| is_unread || one.id == *id) {
+            campaign.paused_at = Some(now);
         }
     }
 
@@ -196,6 +200,19 @@ impl<I: Addressable> Campaigns<I> {
             // Our demotions of peers were decided on the losing side of the partition.
             campaign.demotions = Demotions::default();
             campaign.turn = Turn::Waiting;
+            campaign.is_in_term = false;
+        }
+    }
+
+    /// Warns once if this node stays a candidate in two elections.
+    pub(crate) fn warn_if_several(&mut self, now: Instant) {
+        let starts = self.all.iter_mut().filter_map(Campaign::candidate_since);
+        let elections = starts.filter(|at| *at + REPLACED_WITHIN <= now).count();
+        if elections > 1 && !replace(&mut self.has_warned, true) {
+            tracing::warn!(
+                "this member is a candidate in several elections, which share one rank and token; \
+                 let the leader of one election run all jobs, or spread them with the ring"
+            );
         }
     }
 

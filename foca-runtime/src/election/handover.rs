@@ -16,7 +16,7 @@ pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
 /// A view entry that is superseded sooner than this is not remembered. Its member cannot have
 /// started to lead on it, and a member that changes constantly would exhaust
 /// [`RECENT_CHANGES_MAX`].
-const SHORT_LIVED: Duration = Duration::from_millis(50);
+pub(crate) const SHORT_LIVED: Duration = Duration::from_millis(50);
 
 /// The time that peers get to fetch each kilobyte of a change, before the handover delay starts.
 /// Every hop takes a round trip for ten kilobytes, and shares its sender's response rate limit.
@@ -37,11 +37,11 @@ pub(crate) struct Handover<I: Addressable> {
 }
 
 impl<I: Addressable> Handover<I> {
-    pub(crate) const fn new(started_at: Instant) -> Self {
+    pub(crate) const fn new() -> Self {
         Self {
             recent: VecDeque::new(),
             newcomers: VecDeque::new(),
-            restarted_at: started_at,
+            restarted_at: Instant::ZERO,
             settles_at: None,
             is_settled: false,
             changes_forgotten: 0,

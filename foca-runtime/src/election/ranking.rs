@@ -32,9 +32,6 @@ pub(crate) struct Participant<I> {
     pub(crate) record: Record,
     pub(crate) rank: u64,
     pub(crate) is_suspect: bool,
-    /// The peer's view entry at the time that it published its fencing token, because its
-    /// candidacy may start and end between two reads of an election.
-    token_holder: MemberView<I>,
     /// The arrival of the peer's first record, or `None` once it has yielded, which it may have
     /// done for this node at any time since this node started.
     known_since: Option<Instant>,
@@ -45,19 +42,16 @@ impl<I: Addressable> Participant<I> {
         now: Instant,
         member: &MemberView<I>,
         record: Record,
-        previous: Option<Self>,
+        previous: Option<&Self>,
     ) -> Self {
-        let same = previous.as_ref().filter(|peer| peer.id == member.id);
+        let same = previous.filter(|peer| peer.id == member.id);
         let known_since = same.map_or(Some(now), |peer| peer.known_since);
-        let previous = previous.filter(|previous| previous.record.token == record.token);
-        let token_holder = previous.map_or_else(|| member.clone(), |peer| peer.token_holder);
         Self {
             id: member.id.clone(),
             rank: record.rank.max(member.id.generation()),
             known_since: known_since.filter(|_| !record.has_yielded),
             record,
             is_suspect: member.state == State::Suspect,
-            token_holder,
         }
     }
 }
@@ -200,7 +194,7 @@ pub(crate) struct Tally<I> {
     pub(crate) is_leader_absent: bool,
     /// The number of active members that match the filter.
     pub(crate) candidates: usize,
-    /// The greatest fencing token of an active peer that is a candidate, or published it as one.
+    /// The greatest fencing token that another candidate has published.
     pub(crate) token_floor: u64,
     /// The generation of the next candidate behind this node that publishes no election record.
     /// Such a peer runs version 0.1.0 and orders candidates by generation alone, so it defers to
@@ -262,12 +256,7 @@ impl<I: Addressable> Standings<I> {
             .filter(|position| self.lacks_record(&position.addr))
             .map(|position| position.rank)
             .find(|generation| *generation >= own_generation);
-        let tokens = records
-            .peers
-            .iter()
-            .filter(|(_, peer)| peer.record.token > 0)
-            .filter(|(addr, peer)| is_witness(**addr) || is_candidate(&peer.token_holder))
-            .map(|(_, peer)| peer.record.token);
+        let recorded = accepted.iter().filter_map(|addr| records.peers.get(addr));
         let is_leader_absent = leader.is_some_and(|(Position { addr, .. }, member)| {
             !member.is_me && member.value().is_some() && self.lacks_record(addr)
         });
@@ -281,7 +270,7 @@ impl<I: Addressable> Standings<I> {
             is_leader_absent,
             candidates: candidates.len(),
             leader: leader.map(|(_, member)| (*member).clone()),
-            token_floor: tokens.max().unwrap_or_default(),
+            token_floor: recorded.map(|peer| peer.record.token).max().unwrap_or(0),
             legacy_successor,
         }
     }

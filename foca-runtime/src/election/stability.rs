@@ -1,7 +1,7 @@
-//! Tracking of how long the local membership view has been stable.
+//! Tracking of how long this node has been ready.
 //!
-//! A node reports a leader only after its view has been stable for the handover delay. Every node
-//! tracks this from startup, so that its first election need not wait for the full delay.
+//! A node reports a leader only after it has been ready for the handover delay. Every node tracks
+//! this from startup, so that its first election need not wait for the full delay.
 
 use foca_core::Instant;
 
@@ -11,9 +11,6 @@ pub(crate) struct Stability {
     initial_generation: u64,
     /// Start of the current period in which the node has been ready without stalling.
     pub(crate) ready_since: Option<Instant>,
-    /// Time of the most recent event that may have changed the leader without the previous leader's
-    /// knowledge: a peer was declared down, or this node's metadata changed.
-    pub(crate) changed_at: Instant,
 }
 
 impl Stability {
@@ -22,12 +19,7 @@ impl Stability {
             started_at: now,
             initial_generation: generation,
             ready_since: None,
-            changed_at: now,
         }
-    }
-
-    pub(crate) const fn on_change(&mut self, now: Instant) {
-        self.changed_at = now;
     }
 
     pub(crate) fn update(&mut self, now: Instant, is_ready: bool) {

@@ -1,6 +1,6 @@
 //! The leader election state machine: peer records, demotions and the local rank.
 
-use std::mem::take;
+use std::mem::{replace, take};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ pub(crate) struct ElectionState<I: Addressable> {
     announced: Option<MemberView<I>>,
     identity: I,
     token: Token,
-    /// The greatest fencing token of any departed peer.
-    departed_token: u64,
+    /// The greatest fencing token that any peer has published, in any election.
+    greatest_token: u64,
     pub(crate) campaigns: Campaigns<I>,
     down_peers: DownPeers<I>,
     pub(crate) reachability: ReachabilityCheck<I>,
@@ -58,7 +58,6 @@ impl<I: Addressable> ElectionState<I> {
     pub(crate) fn new<'a>(
         now: Instant,
         identity: &I,
-        stability: &Stability,
         participants: impl Iterator<Item = (&'a MemberView<I>, String)>,
     ) -> Self
     where
@@ -74,17 +73,18 @@ impl<I: Addressable> ElectionState<I> {
             own_position: Position::new(identity.generation(), addr),
             peers: peers.collect(),
         };
+        let tokens = records.peers.values().map(|peer| peer.record.token);
         Self {
+            greatest_token: tokens.max().unwrap_or_default(),
             records: Arc::new(records),
             published: None,
             announced: None,
             identity: identity.clone(),
             token: Token::new(addr, identity.generation()),
-            departed_token: 0,
             campaigns: Campaigns::new(),
             down_peers: DownPeers::new(),
             reachability: ReachabilityCheck::new(),
-            handover: Handover::new(stability.changed_at),
+            handover: Handover::new(),
             stays_last_until: Instant::ZERO,
             is_newcomer: true,
             is_dirty: true,
@@ -114,9 +114,7 @@ impl<I: Addressable> ElectionState<I> {
                 reason,
                 remaining,
                 was_isolated,
-            } => {
-                self.on_departed(now, &member, reason, remaining, was_isolated);
-            }
+            } => self.on_departed(now, &member, reason, remaining, was_isolated),
             // Peers decide by this entry whether we are a candidate, so the handover delay counts
             // from its change.
             MemberChange::Published { member, bytes } => {
@@ -174,15 +172,14 @@ impl<I: Addressable> ElectionState<I> {
             let is_new = |known: &Participant<I>| known.record.token != record.token;
             let has_new_token =
                 known.as_ref().is_some_and(is_new) && record.token > self.records.own.token;
-            let participant = Participant::new(now, member, record, known);
+            self.greatest_token = self.greatest_token.max(record.token);
+            let participant = Participant::new(now, member, record, known.as_ref());
             Arc::make_mut(&mut self.records)
                 .peers
                 .insert(addr, participant);
             if has_new_token {
                 self.campaigns.on_token(addr, &self.records);
             }
-        } else if let Some(known) = known {
-            self.departed_token = self.departed_token.max(known.record.token);
         }
         self.campaigns
             .on_rank(addr, Some(self.records.position(member).rank));
@@ -205,12 +202,9 @@ impl<I: Addressable> ElectionState<I> {
         let addr = MemberKey::new(&member.id);
         self.campaigns.on_rank(addr, None);
         self.reachability.on_departed(addr);
-        let known = self.remove_record(addr);
-        let token = known.as_ref().map_or(0, |peer| peer.record.token);
-        self.departed_token = self.departed_token.max(token);
+        let rank = self.remove_record(addr).map(|peer| peer.rank);
         match reason {
             GoneReason::Down => {
-                let rank = known.map(|peer| peer.rank);
                 self.down_peers
                     .on_down(now, &member.id, rank, members, is_isolated);
             }
@@ -243,12 +237,9 @@ impl<I: Addressable> ElectionState<I> {
     /// Processes the changes since the previous call. Drain [`poll_action`](Self::poll_action)
     /// afterwards.
     pub(crate) fn run(&mut self, context: &Context<'_, I>) {
-        let Context {
-            now,
-            members,
-            handover_delay,
-            ..
-        } = *context;
+        let now = context.now;
+        let members = context.members;
+        let delay = context.handover_delay;
         if *members.local() != self.identity {
             self.adopt(members.local());
             // On `Wire::Foca2` a member renews its identity after being declared down. That costs
@@ -258,11 +249,10 @@ impl<I: Addressable> ElectionState<I> {
             }
         }
         self.settle(context);
-        self.is_dirty |= self
-            .campaigns
-            .handle_timeout(now, handover_delay, &self.records);
+        self.is_dirty |= self.campaigns.handle_timeout(now, delay, &self.records);
+        self.campaigns.warn_if_several(now);
         self.reachability.is_in_doubt &= self.campaigns.any_with_quorum(|_| true);
-        self.is_dirty |= self.reachability.run(now, handover_delay, &self.records);
+        self.is_dirty |= self.reachability.run(now, delay, &self.records);
         if !take(&mut self.is_dirty) {
             return;
         }
@@ -388,13 +378,18 @@ impl<I: Addressable> ElectionState<I> {
         self.must_flush |= tally.has_withdrawn;
         self.campaigns.on_read(context.now, id, &tally.duplicates);
         let campaign = self.campaigns.get(id);
-        let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
-        let floor = campaign.raise_token_floor(&self.records, tally.token_floor);
         let rank = self.records.own_position.rank;
         let had_to_renew = campaign.must_renew(rank);
         let was_waiting = campaign.turn == Turn::Waiting;
         // Another thread may have stepped down or reported a rejection since the snapshot.
         let is_current = self.handover.is_settled() && campaign.paused_at.is_none();
+        let leads = is_current && tally.leader.as_ref().is_some_and(|leader| leader.is_me);
+        // During a term only candidates count, or leaders of disjoint elections would keep
+        // outbidding each other.
+        let floor = match replace(&mut campaign.is_in_term, leads) {
+            true => tally.token_floor,
+            false => self.greatest_token,
+        };
         campaign.update(context, tally, is_current);
         if was_waiting && campaign.turn != Turn::Waiting && campaign.has_quorum() {
             // A successor may be on the minority side of a partition without knowing it yet.
@@ -407,12 +402,12 @@ impl<I: Addressable> ElectionState<I> {
                 || self
                     .campaigns
                     .is_blocking(context.now, &self.records, &self.reachability);
-        (leads && is_current).then(|| self.claim(context.now, floor))
+        leads.then(|| self.claim(context.now, floor))
     }
 
     /// Returns this node's fencing token, and publishes it so that later leaders pick greater ones.
     fn claim(&mut self, now: Instant, floor: u64) -> u64 {
-        self.token.raise_above(floor.max(self.departed_token));
+        self.token.raise_above(floor);
         self.publish_token();
         if self.records.own.has_yielded {
             Arc::make_mut(&mut self.records).own.has_yielded = false;
@@ -437,8 +432,8 @@ impl<I: Addressable> ElectionState<I> {
     /// Raises the fencing token after a store has rejected it. This covers stores that do not
     /// reveal which token they hold.
     pub(crate) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
-        self.token
-            .raise_blindly(self.departed_token, stability.clock_millis(now));
+        let clock_millis = stability.clock_millis(now);
+        self.token.raise_blindly(self.greatest_token, clock_millis);
         self.publish_token();
     }
 
@@ -463,6 +458,7 @@ impl<I: Addressable> ElectionState<I> {
         let campaign = self.campaigns.get(id);
         campaign.quorum = quorum;
         if !self.handover.is_settled() || campaign.paused_at.is_some() {
+            campaign.is_in_term = false;
             return None;
         }
         let newcomers = self.handover.newcomers();
@@ -484,15 +480,11 @@ impl<I: Addressable> ElectionState<I> {
 
     /// Returns the time at which the next handover delay ends or a deferred demotion is due.
     pub(crate) fn poll_timeout(&self, handover_delay: Duration) -> Option<Instant> {
-        let deferred = self.campaigns.poll_timeout(handover_delay);
-        let returned = self.reachability.poll_timeout(handover_delay);
-        [
-            deferred,
-            returned,
+        let deadlines = [
+            self.campaigns.poll_timeout(handover_delay),
+            self.reachability.poll_timeout(handover_delay),
             self.handover.poll_timeout(handover_delay),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+        ];
+        deadlines.into_iter().flatten().min()
     }
 }

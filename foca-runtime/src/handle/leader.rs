@@ -20,14 +20,18 @@ use crate::{Addressable, Ended, Handle, MemberView, NodeId};
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Leadership {
-    /// The fencing token. It exceeds the token of every earlier leader known to this node, and has
-    /// the same magnitude as the node's generation (by default a Unix time in milliseconds).
+    /// The fencing token. It exceeds every token that this node knew of when its term started, and
+    /// has the same magnitude as the node's generation (by default a Unix time in milliseconds).
     pub token: u64,
     /// Identifies the leader's process, as `ADDRESS#GENERATION`.
     pub holder: String,
 }
 
 /// A leader election among a subset of the members. Created by [`Handle::election`].
+///
+/// Make each member a candidate in one election, keep its handle, and let that leader run all the
+/// jobs. Disjoint elections, such as one per zone, and observing others are supported too. Spread
+/// work with the [`Ring`](crate::Ring), and use a lock in the store for strict exclusion.
 ///
 /// The longest-running candidate leads, once it has been first in line for the handover delay: two
 /// seconds, or 0.35 with `Config::fast`. A member that joins, steps down, or returns after being
@@ -196,11 +200,11 @@ where
 {
     /// Joins the election among the members for which `candidates` returns `true`.
     ///
-    /// All members must use the same filter. A node that is not a candidate only observes.
+    /// All members must use the same filter. A node that is not a candidate only observes. One that
+    /// stays a candidate in two elections logs a warning, because they share its rank and token.
     ///
-    /// Keep the handle if you can. A new one, like a call of [`leading`](Self::leading), is taken
-    /// for a dropped election with the same candidates. Such an election may be forgotten ten
-    /// minutes after it was last read.
+    /// Keep the handle, and clone it for other tasks. A new one continues a dropped election with
+    /// the same candidates, which may be forgotten ten minutes after it was last read.
     #[must_use]
     pub fn election(
         &self,
@@ -313,11 +317,12 @@ mod tests {
             None,
             None,
         ));
+        let election = node.election(|_| true);
         let leading_at = |time| {
             let (mut state, now) = node.shared().lock_at(Instant::ZERO + time);
             state.engine.node.handle_timeout(now);
             drop(state);
-            node.leading(|_| true)
+            election.leadership().map(|term| term.token)
         };
         assert_eq!(
             [Duration::ZERO, HANDOVER_DELAY].map(leading_at),

@@ -187,6 +187,63 @@ fn first_job_has_a_leader_with_or_without_an_earlier_call() {
     assert_eq!(first.handle.leading(|_| true), Some(1));
 }
 
+/// Rule: LEAD-2
+#[test]
+fn first_read_does_not_wait_for_changes_that_keep_the_candidacy() {
+    let net = Net::new();
+    let (mut first, mut second) = net.pair();
+    for load in 0..100 {
+        net.run(&mut [&mut first, &mut second], SECOND / 10);
+        let tags = [("role", "worker"), ("load", &load.to_string())];
+        for member in [&first, &second] {
+            member.handle.set_tags(tags).unwrap();
+        }
+    }
+    let leads = [&second, &first].map(|member| member.handle.election(is_worker).leadership());
+    assert_eq!(leads.map(|term| term.is_some()), [false, true]);
+}
+
+#[test]
+fn first_read_does_not_wait_for_the_failure_of_another_member() {
+    let net = Net::new();
+    let (mut first, mut second) = net.pair();
+    net.run(&mut [&mut first, &mut second], 5 * SECOND);
+    let node = first.handle.clone();
+    net.run_until(&mut [&mut first], 60 * SECOND, |_| {
+        node.members_count() == 0
+    });
+    assert_eq!(node.members_count(), 0);
+    assert!(node.election(|_| true).leadership().is_some());
+}
+
+/// Rule: LEAD-2
+#[test]
+fn first_read_waits_for_a_candidacy_that_later_changes_hide() {
+    // The senior starts without metadata, as no candidate, or as one that is drained for a while.
+    for roles in [&[][..], &["web"], &["worker", "web"]] {
+        let net = Net::new();
+        let (mut senior, mut junior) = net.pair();
+        junior.handle.set_tag("role", "worker").unwrap();
+        net.run(&mut [&mut senior, &mut junior], 5 * SECOND);
+        for role in roles {
+            senior.handle.set_tag("role", *role).unwrap();
+            net.run(&mut [&mut senior, &mut junior], 5 * SECOND);
+        }
+        let incumbent = junior.handle.election(is_worker);
+        assert!(incumbent.leadership().is_some(), "{roles:?}");
+        for load in 0..15 {
+            let tags = [("role", "worker"), ("load", &load.to_string())];
+            senior.handle.set_tags(tags).unwrap();
+            net.run(&mut [&mut senior, &mut junior], SECOND / 10);
+        }
+        let election = senior.handle.election(is_worker);
+        assert_eq!(election.leadership(), None, "{roles:?}");
+        net.run(&mut [&mut senior, &mut junior], SECOND * 6 / 10);
+        assert!(election.leadership().is_some(), "{roles:?}");
+        assert_eq!(incumbent.leadership(), None, "{roles:?}");
+    }
+}
+
 #[test]
 fn flaky_member_returns_as_the_youngest() {
     let mut workers = Workers::start(3);

@@ -530,6 +530,104 @@ fn token_of_a_disjoint_election_does_not_end_a_term() {
     assert_eq!(cluster.elections[0].2.leadership(), Some(term));
 }
 
+/// Rule: LEAD-11
+#[test]
+fn member_that_joins_an_election_late_outbids_its_former_leader() {
+    let mut cluster = Cluster::start(&["a", "b"], &[('a', 1), ('b', 1)], Duration::ZERO);
+    let [new, old] = [0, 1].map(|n| cluster.members[n].handle.clone());
+    // The token of the former leader dates from before its candidacy.
+    old.set_tag("in", "c").unwrap();
+    let former = old.election(is_in('c'));
+    cluster.keep_leading(&[], 3 * SECOND);
+    let before = former.leadership().unwrap();
+    old.set_tag("in", "").unwrap();
+    new.set_tag("in", "c").unwrap();
+    cluster.run(3 * SECOND);
+    let after = new.election(is_in('c')).leadership().unwrap();
+    assert!(after.token > before.token);
+}
+
+/// Rule: LEAD-11
+#[test]
+fn term_that_is_interrupted_between_two_reads_gets_a_greater_token() {
+    let mut cluster = Cluster::start(&["j"; 2], &[('j', 1)], Duration::ZERO);
+    let [senior, junior] = [0, 1].map(|n| cluster.members[n].handle.clone());
+    senior.set_tag("in", "").unwrap();
+    cluster.run(3 * SECOND);
+    let interim = cluster.elections[1].2.leadership().unwrap();
+    cluster.run(SECOND);
+    junior.set_tag("in", "").unwrap();
+    senior.set_tag("in", "j").unwrap();
+    cluster.run(3 * SECOND);
+    assert!(cluster.elections[0].2.leadership().unwrap().token > interim.token);
+}
+
+/// Rule: LEAD-11
+#[test]
+fn departure_from_a_disjoint_election_does_not_change_the_token() {
+    let mut cluster = Cluster::start(&["a", "b"], &[('a', 1), ('b', 1)], Duration::ZERO);
+    let term = cluster.elections[0].2.leadership().unwrap();
+    cluster.elections[1].2.rejected(2 * EPOCH);
+    cluster.run(SECOND);
+    cluster.members[1].handle.leave();
+    cluster.keep_leading(&[('a', 0)], 3 * SECOND);
+    assert_eq!(cluster.elections[0].2.leadership(), Some(term));
+}
+
+/// Returns how often the log warns of several elections.
+fn warnings(log: &Log) -> usize {
+    let is_warning = |line: &&str| line.contains("one rank") && line.contains("ring");
+    log.text().lines().filter(is_warning).count()
+}
+
+#[test]
+fn candidate_in_two_elections_is_warned_once_while_its_application_sleeps() {
+    for members in [["js", "j", "s"], ["js", "", ""]] {
+        let log = Log::begin();
+        let mut cluster = Cluster::start(&members, &[('j', 1), ('s', 1)], Duration::ZERO);
+        for seconds in [6, 120] {
+            cluster.run(seconds * SECOND);
+            assert_eq!(warnings(&log), 1, "{}", log.text());
+        }
+    }
+}
+
+#[test]
+fn clones_observers_and_temporary_handles_cause_no_warning() {
+    let log = Log::begin();
+    let mut cluster = Cluster::start(&["a", "a", "b"], &[('a', 1), ('b', 1)], Duration::ZERO);
+    let node = cluster.members[0].handle.clone();
+    let clone = cluster.elections[0].2.clone();
+    let observer = node.election(is_in('b'));
+    for _ in 0..20 {
+        assert!(clone.leadership().is_some() && observer.leader().is_some());
+        assert!(node.election(is_in('a')).leader().is_some());
+        cluster.keep_leading(&[('a', 0)], SECOND);
+    }
+    assert_eq!(warnings(&log), 0, "{}", log.text());
+}
+
+#[test]
+fn handle_that_replaces_another_causes_no_warning() {
+    let log = Log::begin();
+    let mut cluster = Cluster::start(&["ab", "a", "b"], &[], Duration::ZERO);
+    let node = cluster.members[0].handle.clone();
+    let mut election = node.election(is_in('a'));
+    for name in ['a', 'b', 'b', 'a', 'b'] {
+        let next = node.election(is_in(name));
+        for _ in 0..2 {
+            assert!(election.leader().is_some() && next.leader().is_some());
+            cluster.run(SECOND);
+        }
+        election = next;
+        for _ in 0..10 {
+            assert!(election.leader().is_some());
+            cluster.run(SECOND);
+        }
+    }
+    assert_eq!(warnings(&log), 0, "{}", log.text());
+}
+
 /// Rule: LEAD-6
 #[test]
 fn leader_does_not_step_down_for_a_quorum_that_it_suspects() {
