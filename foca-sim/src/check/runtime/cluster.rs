@@ -57,8 +57,6 @@ pub(super) struct Cluster<'a> {
     pub(super) world: World,
     /// The names of what has happened in the run, for the coverage report.
     pub(super) covered: BTreeSet<&'static str>,
-    /// The hosts on which a process that had led has exited.
-    pub(super) exited_leaders: BTreeSet<u16>,
     /// Running processes, by host.
     pub(super) processes: BTreeMap<u16, Process>,
     /// The state of every process so far, indexed by process number.
@@ -100,7 +98,6 @@ impl<'a> Cluster<'a> {
             rng,
             world,
             covered: BTreeSet::new(),
-            exited_leaders: BTreeSet::new(),
             processes: BTreeMap::new(),
             process_states: Vec::new(),
             moves: BTreeMap::new(),
@@ -194,8 +191,6 @@ impl<'a> Cluster<'a> {
             .tags(self.tags(host, number, is_candidate, 0));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
         let node = driver.handle().clone();
-        let elections = self.world.elections_of(host);
-        let jobs = elections.map(|election| (election, Job::join(&node, &self.world, election)));
         let process = Process {
             number,
             addr,
@@ -204,9 +199,7 @@ impl<'a> Cluster<'a> {
             is_candidate,
             replaced_at: Vec::new(),
             bulk: String::new(),
-            jobs: jobs.collect(),
-            has_led: false,
-            rejected_at: None,
+            jobs: BTreeMap::new(),
             updates: node.watch(),
             replicas: Replicas::default(),
             events: node.user_events(),
@@ -226,6 +219,20 @@ impl<'a> Cluster<'a> {
         self.processes.insert(host, process);
         self.process_states.push(ProcessState::Running);
         self.note(format!("{host} starts as {addr}#{generation}"));
+        // Some applications join their elections only when they become candidates.
+        if is_candidate || number.is_multiple_of(2) {
+            self.join_elections(host);
+        }
+    }
+
+    fn join_elections(&mut self, host: u16) {
+        for index in Vec::from_iter(self.world.joined_by(host)) {
+            let quorum = self.world.elections[index].quorum;
+            self.call(host, |process, node| {
+                let job = process.jobs.entry(index);
+                job.or_insert_with(|| Job::join(node, index, quorum));
+            });
+        }
     }
 
     /// Runs `call` as the application on `host`. Returns `None` if no process runs there.
@@ -272,6 +279,9 @@ impl<'a> Cluster<'a> {
                 process.bulk = bulk;
             }
         });
+        if is_candidate {
+            self.join_elections(host);
+        }
     }
 
     /// Returns a process's tags. Those that change with each `version` are at both ends of the
@@ -349,7 +359,6 @@ impl<'a> Cluster<'a> {
             return;
         };
         self.process_faults.clear(process.addr);
-        self.exited_leaders.extend(process.has_led.then_some(host));
         let generation = self.last_generations.entry(process.addr).or_default();
         *generation = process.node.identity().generation().max(*generation);
         match self.rng.below(2) {
@@ -391,14 +400,8 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns a host that is not ready, or does not list exactly the running processes as alive.
-    /// Ignores the host `except`.
-    pub(super) fn view_problem(&self, except: Option<u16>) -> Option<u16> {
-        let others = || {
-            self.processes
-                .iter()
-                .filter(|(host, _)| Some(**host) != except)
-        };
-        let found = others().find(|(_, process)| {
+    pub(super) fn view_problem(&self) -> Option<u16> {
+        let found = self.processes.iter().find(|(_, process)| {
             let view = process.node.view();
             let is_alive = |addr| {
                 view.get(addr)
@@ -406,7 +409,7 @@ impl<'a> Cluster<'a> {
             };
             !process.is_ready
                 || view.len() > self.processes.len()
-                || !others().all(|(_, other)| is_alive(&other.addr))
+                || !self.processes.values().all(|other| is_alive(&other.addr))
         });
         found.map(|(host, _)| *host)
     }
@@ -434,9 +437,10 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) fn candidates(&self, election: usize) -> Vec<u16> {
+        let stands = |host| self.world.elections_of(host).any(|own| own == election);
         let processes = self.processes.iter();
         processes
-            .filter(|(_, process)| process.is_candidate && process.jobs.contains_key(&election))
+            .filter(|(host, process)| process.is_candidate && stands(**host))
             .map(|(host, _)| *host)
             .collect()
     }

@@ -4,7 +4,7 @@
 #[derive(Default)]
 pub(super) struct Store {
     token: u64,
-    holder: Option<String>,
+    holder: String,
     /// The number of the process that made the most recent accepted write.
     writer: Option<usize>,
 }
@@ -20,9 +20,8 @@ pub(super) enum Write {
 }
 
 impl Store {
-    /// Attempts a write with a fencing token. If `holder` is `None`, the store compares only tokens
-    /// and ignores who holds them, as applications of version 0.1.0 did.
-    pub(super) fn write(&mut self, process: usize, token: u64, holder: Option<String>) -> Write {
+    /// Attempts a write with a fencing token.
+    pub(super) fn write(&mut self, process: usize, token: u64, holder: String) -> Write {
         if token < self.token || (token == self.token && holder != self.holder) {
             return Write::Rejected(self.token);
         }
@@ -40,7 +39,7 @@ impl Store {
         if token > self.token {
             *self = Self {
                 token,
-                holder: Some("stray".to_owned()),
+                holder: "stray".to_owned(),
                 writer: None,
             };
         }

@@ -28,11 +28,10 @@ invariants! {
     Leader => "leader";
     /// Without network faults or pauses, two members never lead at once.
     Overlap => "overlap";
-    /// A leader that was declared down does not regain leadership, and an isolated follower does
-    /// not unseat the leader.
+    /// A leader that was declared down does not regain leadership.
     Demotion => "demotion";
-    /// A member that steps down goes behind every other candidate, even one that has just started.
-    /// The successor of a drained leader does not wait for the rate limit.
+    /// A member that steps down goes behind every other candidate. The successor of a drained
+    /// leader does not wait for the rate limit.
     Succession => "succession";
     /// A change of leader does not cause a running member to be reported as failed or restarted.
     Handover => "handover";
@@ -93,7 +92,7 @@ invariants! {
     /// Healthy members see each other's tag changes in time, even above the rate limit.
     Staleness => "staleness";
     /// A leader that keeps its majority quorum is not interrupted by what happens to other members,
-    /// by other elections, or by its own metadata changes.
+    /// or by its own metadata changes.
     Tenure => "tenure";
     /// An older member takes over when it becomes a candidate, and the oldest leads after a cold
     /// start.

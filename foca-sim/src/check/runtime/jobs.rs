@@ -6,7 +6,7 @@ use std::task::Poll;
 use super::cluster::Cluster;
 use super::fenced_store::{Store, Write};
 use super::invariant::Invariant;
-use super::process::{is_candidate, poll_once};
+use super::process::poll_once;
 
 #[derive(Default)]
 pub(super) struct Jobs {
@@ -25,7 +25,7 @@ impl Jobs {
         if self.is_suspended {
             return;
         }
-        for election in Vec::from_iter(cluster.world.elections_of(host)) {
+        for election in Vec::from_iter(cluster.processes[&host].jobs.keys().copied()) {
             self.run_job(cluster, host, election);
         }
     }
@@ -34,7 +34,7 @@ impl Jobs {
     pub(super) fn check(&self, cluster: &mut Cluster<'_>, is_reliable: bool) {
         for election in 0..cluster.world.elections.len() {
             let leaders = cluster.leaders_of(election);
-            if is_reliable && leaders.len() > 1 {
+            if is_reliable && leaders.len() > 1 && !cluster.world.overlaps() {
                 let seen = format!("{leaders:?} lead election {election}");
                 cluster.violate(Invariant::Overlap, seen);
             }
@@ -53,41 +53,27 @@ impl Jobs {
         let has_changed = job.election_changed.take();
         let led = job.leads;
         let had_written = job.has_written;
-        if !has_changed && !led && job.election.is_some() {
+        if !has_changed && !led {
             return;
         }
         let named = job.named;
-        let now = cluster.now();
-        let attempt = cluster.call(host, |process, node| {
+        let attempt = cluster.call(host, |process, _| {
             let job = process.jobs.get_mut(&index)?;
-            let credentials = match &mut job.election {
-                Some(election) => {
-                    let waker = job.election_changed.clone().into();
-                    while has_changed
-                        && poll_once(election.changed(), &waker) == Poll::Ready(Ok(()))
-                    {
-                        job.named = election.leader().map(|leader| leader.id);
-                    }
-                    let leadership = election.leadership();
-                    leadership.map(|term| (term.token, Some(term.holder)))
-                }
-                None => node.leading(is_candidate(index)).map(|token| (token, None)),
-            };
-            job.leads = credentials.is_some();
+            let waker = job.election_changed.clone().into();
+            while has_changed && poll_once(job.election.changed(), &waker) == Poll::Ready(Ok(())) {
+                job.named = job.election.leader().map(|leader| leader.id);
+            }
+            let leadership = job.election.leadership();
+            job.leads = leadership.is_some();
             job.has_written = false;
-            process.has_led |= job.leads;
-            let (token, holder) = credentials.filter(|_| self.cut_off_from_store != Some(host))?;
+            let term = leadership.filter(|_| self.cut_off_from_store != Some(host))?;
             let store = self.stores.entry(index).or_default();
-            let write = store.write(process.number, token, holder);
-            match (&write, &job.election) {
-                (Write::Rejected(stored), Some(election)) => election.rejected(*stored),
-                (Write::Rejected(_), None) => node.step_down(),
-                (Write::Accepted | Write::SharedWith(_), _) => job.has_written = true,
+            let write = store.write(process.number, term.token, term.holder);
+            match write {
+                Write::Rejected(stored) => job.election.rejected(stored),
+                Write::Accepted | Write::SharedWith(_) => job.has_written = true,
             }
-            if !job.has_written {
-                process.rejected_at = Some(now);
-            }
-            Some((token, write))
+            Some((term.token, write))
         });
         let job = &cluster.processes[&host].jobs[&index];
         let leads = job.leads;

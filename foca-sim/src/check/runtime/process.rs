@@ -12,7 +12,6 @@ use foca_runtime::metadata::UserEvents;
 use foca_runtime::{Election, Handle, MemberView, NodeId, Queries, Updates};
 
 use super::roster::{Replicas, is_worker};
-use super::world::World;
 use crate::Machine;
 use crate::levels::DriverMachine;
 
@@ -37,7 +36,7 @@ pub(super) fn host_of(addr: &SocketAddr) -> u16 {
 }
 
 /// Returns the filter of an election.
-pub(super) fn is_candidate(election: usize) -> impl Fn(&MemberView) -> bool + Send + Sync {
+fn is_candidate(election: usize) -> impl Fn(&MemberView) -> bool + Send + Sync {
     let digit = char::from(b'0' + election as u8);
     move |member| is_worker(member) && member.tag("elections").contains(digit)
 }
@@ -102,9 +101,6 @@ pub(super) struct Process {
     pub(super) bulk: String,
     /// The job of each election that the process has joined.
     pub(super) jobs: BTreeMap<usize, Job>,
-    pub(super) has_led: bool,
-    /// When a store most recently rejected one of its tokens.
-    pub(super) rejected_at: Option<Instant>,
     pub(super) updates: Updates,
     pub(super) replicas: Replicas,
     pub(super) events: UserEvents<NodeId, u64>,
@@ -125,10 +121,8 @@ impl Process {
 
     /// Steps down in all elections.
     pub(super) fn step_down(&mut self) {
-        match self.jobs.values().next().map(|job| &job.election) {
-            Some(Some(election)) => election.step_down(),
-            Some(None) => self.node.step_down(),
-            None => {}
+        if let Some(job) = self.jobs.values().next() {
+            job.election.step_down();
         }
         self.jobs.values_mut().for_each(|job| job.leads = false);
     }
@@ -136,8 +130,7 @@ impl Process {
 
 /// A process's part in one election.
 pub(super) struct Job {
-    /// `None` if the application polls with `leading` and `step_down` instead.
-    pub(super) election: Option<Election>,
+    pub(super) election: Election,
     pub(super) election_changed: Arc<Flag>,
     /// The leader that the election most recently named.
     pub(super) named: Option<NodeId>,
@@ -147,13 +140,9 @@ pub(super) struct Job {
 }
 
 impl Job {
-    pub(super) fn join(node: &Handle, world: &World, election: usize) -> Self {
-        let quorum = world.elections[election].quorum;
-        if world.polls {
-            let _ = node.leading(is_candidate(election));
-        }
+    pub(super) fn join(node: &Handle, election: usize, quorum: usize) -> Self {
         Self {
-            election: (!world.polls).then(|| node.election(is_candidate(election)).quorum(quorum)),
+            election: node.election(is_candidate(election)).quorum(quorum),
             election_changed: Arc::new(Flag(AtomicBool::new(true))),
             named: None,
             leads: false,

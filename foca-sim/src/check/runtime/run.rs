@@ -18,11 +18,6 @@ use crate::check::{Plan, heals_within};
 /// Time limit for electing a leader once views have converged.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time limit for electing a leader when applications use the polling API. It is long because
-/// `step_down` has to guess a fencing token that the external store accepts, and host clocks are up
-/// to two hours apart.
-const GUESSES_WITHIN: Duration = Duration::from_secs(120);
-
 /// How long a member must remain the leader for the election to count as stable.
 const STABLE_FOR: Duration = Duration::from_secs(3);
 
@@ -122,10 +117,6 @@ impl<'a> Run<'a> {
     pub(super) fn recover(&mut self) -> bool {
         let plan = self.cluster.plan;
         let deadline = self.cluster.now() + heals_within(&plan.config, plan.nodes);
-        let limit = match self.cluster.world.polls {
-            true => GUESSES_WITHIN,
-            false => ELECTS_WITHIN,
-        };
         let elections = 0..self.cluster.world.elections.len();
         let mut agreed_since = None;
         let mut elected_since = None;
@@ -153,8 +144,8 @@ impl<'a> Run<'a> {
                     return true;
                 }
                 None => {}
-                Some(problem) if now >= agreed + limit => {
-                    let seen = format!("{problem}, {limit:?} after views agreed");
+                Some(problem) if now >= agreed + ELECTS_WITHIN => {
+                    let seen = format!("{problem}, {ELECTS_WITHIN:?} after views agreed");
                     self.cluster.violate(Invariant::Leader, seen);
                     return false;
                 }
@@ -180,7 +171,7 @@ impl<'a> Run<'a> {
         let hosts: Vec<u16> = cluster.processes.keys().copied().collect();
         hosts.into_iter().find_map(|host| {
             let named = cluster.call(host, |process, _| {
-                Some(process.jobs.get(&election)?.election.as_ref()?.leader())
+                Some(process.jobs.get(&election)?.election.leader())
             })??;
             let named = named.map(|member| member.id);
             (named != Some(leader))

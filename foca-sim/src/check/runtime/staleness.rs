@@ -99,3 +99,41 @@ impl Staleness {
 fn limit_for(cluster: &Cluster<'_>, host: u16) -> Duration {
     cluster.delay_max(host) + cluster.plan.config.probe_period * SPREAD_PERIODS
 }
+
+#[cfg(test)]
+mod tests {
+    use foca_runtime::NodeId;
+
+    use super::*;
+    use crate::check::Selection;
+    use crate::check::runtime::plan;
+    use crate::check::runtime::world::World;
+
+    #[test]
+    fn renewed_identity_gets_time_to_spread_its_tags() {
+        let plan = plan(0, 3, &Selection::default());
+        let mut cluster = Cluster::new(&plan, World::draw(&plan, false));
+        cluster.padding = 3_000;
+        (0..2).for_each(|host| cluster.start(host));
+        let mut staleness = Staleness::new(&cluster);
+        let mut check_after = |cluster: &mut Cluster<'_>, seconds| {
+            let until = cluster.now() + Duration::from_secs(seconds);
+            cluster.network.run_until(until);
+            staleness.check(cluster, true);
+        };
+        check_after(&mut cluster, 60);
+        // The peer learns the new identity, but cannot fetch its tags.
+        let [owner, peer] = [0, 1].map(|host| cluster.addr(host));
+        cluster.network.with(&peer, |peer, _| peer.mtu = 300);
+        let id = NodeId::new(owner, 2 * cluster.clock_millis());
+        let renewal = cluster.call(0, |_, node| node.set_identity(id));
+        assert!(renewal.is_some_and(|result| result.is_ok()));
+        check_after(&mut cluster, 2);
+        let view = cluster.processes[&1].node.view();
+        let listed = view
+            .get(&owner)
+            .map(|owner| (owner.id, owner.tag("version")));
+        assert_eq!(listed, Some((id, "")));
+        assert_eq!(cluster.violations, []);
+    }
+}

@@ -14,7 +14,7 @@ pub(super) const MAIN: usize = 0;
 
 #[derive(Debug)]
 pub(super) struct Electorate {
-    /// The hosts that join the election, and are candidates unless they are drained.
+    /// The hosts that are candidates unless they are drained.
     pub(super) hosts: Vec<u16>,
     pub(super) quorum: usize,
 }
@@ -34,20 +34,19 @@ impl Electorate {
 pub(super) struct World {
     nodes: u16,
     pub(super) elections: Vec<Electorate>,
-    /// Whether applications poll `leading` and call `step_down`, instead of using an `Election`.
-    /// Their store compares only fencing tokens, and ignores which process holds one.
-    pub(super) polls: bool,
+    /// Whether all hosts also observe the elections in which they are no candidates.
+    is_observed: bool,
     pub(super) regions: u16,
     /// The size of a tag that a member gains when it becomes a candidate.
     pub(super) bulk: usize,
 }
 
 impl World {
-    pub(super) fn draw(plan: &Plan, may_poll: bool) -> Self {
+    pub(super) fn draw(plan: &Plan, may_overlap: bool) -> Self {
         let rng = &mut Dice::new(plan.seed).aside(u64::MAX - 16);
-        let polls = rng.below(4) == 0 && may_poll;
+        let is_observed = rng.below(4) == 0;
         let count = draw(rng, &[1, 1, 2, 2, 3]);
-        let are_disjoint = rng.below(2) == 0;
+        let are_disjoint = rng.below(4) > 0 || !may_overlap;
         let mut free = shuffled(rng, 0..plan.nodes);
         let mut elections = Vec::new();
         while elections.len() < count && !free.is_empty() {
@@ -63,7 +62,6 @@ impl World {
             let majority = size / 2 + 1;
             let other = if is_main { majority } else { size };
             let quorum = draw(rng, &[1, majority, majority, other]);
-            let quorum = if polls { 1 } else { quorum };
             elections.push(Electorate { hosts, quorum });
         }
         let regions = draw(rng, &[2, 3]);
@@ -71,7 +69,7 @@ impl World {
         Self {
             nodes: plan.nodes,
             elections,
-            polls,
+            is_observed,
             regions: if plan.has(Feature::Regions) {
                 regions
             } else {
@@ -85,7 +83,18 @@ impl World {
         &self.elections[MAIN]
     }
 
+    /// Returns whether a host is a candidate in two elections. Only fencing is guaranteed then.
+    pub(super) fn overlaps(&self) -> bool {
+        (0..self.nodes).any(|host| self.elections_of(host).count() > 1)
+    }
+
     /// Returns the elections that `host` joins.
+    pub(super) fn joined_by(&self, host: u16) -> impl Iterator<Item = usize> {
+        let joins = move |index: &usize| self.elections_of(host).any(|own| own == *index);
+        (0..self.elections.len()).filter(move |index| self.is_observed || joins(index))
+    }
+
+    /// Returns the elections in which `host` is a candidate unless it is drained.
     pub(super) fn elections_of(&self, host: u16) -> impl Iterator<Item = usize> {
         (0..self.elections.len()).filter(move |election| match host < self.nodes {
             true => self.elections[*election].hosts.contains(&host),
@@ -96,9 +105,8 @@ impl World {
     /// Returns the name of each dimension, and whether this world has it.
     pub(super) fn dimensions(&self) -> Vec<(&'static str, bool)> {
         let count = self.elections.len();
-        let joined = (0..self.nodes).map(|host| self.elections_of(host).count());
-        let joined = BTreeSet::from_iter(joined);
-        let overlaps = joined.last() > Some(&1);
+        let overlaps = self.overlaps();
+        let has_outsider = (0..self.nodes).any(|host| self.joined_by(host).count() == 0);
         let quorums = BTreeSet::from_iter(self.elections.iter().map(|election| election.quorum));
         vec![
             ("one-election", count == 1),
@@ -107,8 +115,8 @@ impl World {
             ("disjoint-candidates", count > 1 && !overlaps),
             ("overlapping-candidates", overlaps),
             ("different-quorums", quorums.len() > 1),
-            ("members-in-no-election", joined.contains(&0)),
-            ("polling", self.polls),
+            ("members-in-no-election", has_outsider),
+            ("observers", self.is_observed),
             ("large-values", self.bulk == BULK_MAX),
             ("two-regions", self.regions == 2),
             ("three-regions", self.regions == 3),

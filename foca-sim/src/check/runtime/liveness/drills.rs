@@ -2,16 +2,14 @@
 
 use std::time::Duration;
 
-use foca_core::State;
 use foca_sim_network::random::Dice;
 
-use super::outage::{Outage, followers};
-use super::progress::{expect_recovery, hands_over_within, staleness};
+use super::outage::Outage;
+use super::progress::{expect_recovery, hands_over_within};
 use crate::check::runtime::cluster::Cluster;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 use crate::check::runtime::world::{draw, shuffled};
-use crate::check::time_limits::{detects_within, heals_within};
 
 const DRILLS_PER_RUN: usize = 2;
 
@@ -19,11 +17,8 @@ const DRILLS_PER_RUN: usize = 2;
 const BUSY_RATE: u32 = 800;
 const BUSY_SECONDS: u32 = 3;
 
-/// The time within which a quorum that is reachable again has a leader, with probes at least every
+/// The time within which a published tag reaches the next candidate, with probes at least every
 /// second. It grows with a longer probe period.
-const ELECTS_WITHIN: Duration = Duration::from_secs(10);
-
-/// The time within which a published tag reaches the next candidate, likewise.
 const SPREADS_WITHIN: Duration = Duration::from_secs(3);
 
 /// A drill, which is given the leader of the main election.
@@ -35,7 +30,6 @@ const DRILLS: &[(&str, Drill)] = &[
     ("faults of followers", faults_of_followers),
     ("partition between elections", partition_between_elections),
     ("lost quorum", lost_quorum),
-    ("restart of a former leader", restart_of_former_leader),
     ("busy leader", busy_leader),
     ("drain and undrain", drain),
     ("drain and undrain", drain),
@@ -54,10 +48,6 @@ pub(super) fn run(run: &mut Run<'_>, rng: &mut Dice) {
         drill(run, leader);
     }
     expect_recovery(run);
-}
-
-fn scaled(run: &Run<'_>, limit: Duration) -> Duration {
-    limit * run.cluster.plan.config.probe_period.as_secs().max(1) as u32
 }
 
 /// Gives some members faults that overlap in time, and leaves the leader a majority.
@@ -94,77 +84,16 @@ fn partition_between_elections(run: &mut Run<'_>, _: u16) {
     outage.run(run);
 }
 
-/// Fails the host of a follower, and pauses the other followers for a while. The remaining
-/// quorum must have a leader soon after that, and the leader must not appear to restart.
+/// Pauses all other candidates. The leader must not appear to restart.
 fn lost_quorum(run: &mut Run<'_>, leader: u16) {
-    let plan = run.cluster.plan;
-    let mut paused = followers(&mut run.cluster, leader);
-    let failed = paused.remove(0);
-    run.workload.is_reliable = false;
-    staleness(run).healthy.clear();
-    run.cluster.note(format!("the host of {failed} fails"));
-    run.faults
-        .isolate(&mut run.cluster, failed.into(), vec![failed]);
-    run.advance_until(detects_within(&plan.config, plan.nodes), |cluster| {
-        let view = cluster.processes[&leader].node.view();
-        let member = view.get(&cluster.addr(failed));
-        member.is_none_or(|member| member.state != State::Alive)
-    });
     let identity = run.cluster.processes[&leader].node.identity();
-    run.cluster.note(format!("{paused:?} pause"));
-    for host in &paused {
-        run.cluster.pause((*host).into(), *host);
-    }
-    let mark = run.cluster.declared_down.len();
-    let pause = run.random_outage();
-    run.advance(pause);
-    run.cluster.note("the pause ends".to_owned());
-    for host in &paused {
-        run.cluster.resume((*host).into());
-    }
-    let limit = scaled(run, ELECTS_WITHIN);
-    // Members that were declared down have to find each other first.
-    let downs = &run.cluster.declared_down[mark..];
-    if downs
-        .iter()
-        .any(|(by, host)| *by != failed && *host != failed)
-    {
-        let heals = heals_within(&plan.config, plan.nodes);
-        run.advance_until(heals, |cluster| {
-            cluster.view_problem(Some(failed)).is_none()
-        });
-    }
-    run.advance(run.tick);
-    let has_leader = |cluster: &Cluster<'_>| cluster.leaders().iter().any(|host| *host != failed);
-    if run.cluster.quorum() > 1 && !run.advance_until(limit, has_leader) {
-        let seen = format!("no leader {limit:?} after the quorum has resumed");
-        run.cluster.violate(Invariant::Progress, seen);
-    }
+    let mut outage = Outage::default();
+    outage.paused.clone_from(&run.cluster.world.main().hosts);
+    outage.paused.retain(|host| *host != leader);
+    outage.run(run);
     if run.cluster.processes[&leader].node.identity() != identity {
-        let seen = format!("{leader} appears to restart, because {paused:?} paused");
+        let seen = format!("{leader} appears to restart because of {outage:?}");
         run.cluster.violate(Invariant::Handover, seen);
-    }
-    run.faults.heal(&mut run.cluster, failed.into());
-}
-
-/// Restarts the leader after its successor has taken over, perhaps with a slower clock.
-fn restart_of_former_leader(run: &mut Run<'_>, leader: u16) {
-    staleness(run).healthy.retain(|host| *host != leader);
-    run.cluster.leave(leader);
-    let limit = hands_over_within(run);
-    let is_replaced = run.advance_until(limit, |cluster| {
-        !cluster.processes.contains_key(&leader) && !cluster.leaders().is_empty()
-    });
-    let successors = run.cluster.leaders();
-    run.cluster.crash(leader);
-    run.cluster.start(leader);
-    if !is_replaced {
-        let seen = format!("no leader {limit:?} after {leader} has left");
-        return run.cluster.violate(Invariant::Progress, seen);
-    }
-    if expect_recovery(run).is_some_and(|leader| successors != [leader]) {
-        let seen = format!("the restart of {leader} unseats {successors:?}");
-        run.cluster.violate(Invariant::Demotion, seen);
     }
 }
 
@@ -177,18 +106,15 @@ fn busy_leader(run: &mut Run<'_>, leader: u16) {
 }
 
 /// Withdraws the leader's candidacy for a while. Its successor must not wait for the rate limit.
-/// Unless demoted, it is still the most senior, so it must take over again, and the workload checks
-/// that its successor has stopped by then.
+/// It is still the most senior, so it must take over again, and the workload checks that its
+/// successor has stopped by then.
 fn drain(run: &mut Run<'_>, leader: u16) {
     let limit = hands_over_within(run);
-    // The leader of another election may have demoted it, which takes effect once it leads none.
-    let elections = run.cluster.world.elections_of(leader);
-    let may_be_demoted = elections
-        .flat_map(|election| run.cluster.leaders_of(election))
-        .any(|host| host != leader);
     run.cluster.retag(leader, false);
     if run.cluster.rng.below(4) > 0 {
-        let gap = run.cluster.plan.config.handover_delay + scaled(run, SPREADS_WITHIN);
+        let config = &run.cluster.plan.config;
+        let scale = config.probe_period.as_secs().max(1) as u32;
+        let gap = config.handover_delay + SPREADS_WITHIN * scale;
         let is_replaced =
             |cluster: &Cluster<'_>| cluster.leaders().iter().any(|host| *host != leader);
         if !run.advance_until(gap, is_replaced) {
@@ -200,7 +126,7 @@ fn drain(run: &mut Run<'_>, leader: u16) {
     run.advance(drained_for);
     run.cluster.retag(leader, true);
     run.advance(run.tick);
-    if !run.advance_until(limit, |cluster| cluster.leaders() == [leader]) && !may_be_demoted {
+    if !run.advance_until(limit, |cluster| cluster.leaders() == [leader]) {
         let seen = format!(
             "{:?} lead {limit:?} after {leader} was undrained",
             run.cluster.leaders()

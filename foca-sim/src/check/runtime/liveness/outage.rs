@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::progress::staleness;
 use crate::check::runtime::cluster::Cluster;
 use crate::check::runtime::run::Run;
-use crate::check::runtime::world::{Electorate, shuffled};
+use crate::check::runtime::world::Electorate;
 
 /// The index of the partition. That of a pause is its host.
 const PARTITION: usize = usize::MAX;
@@ -90,26 +90,12 @@ impl Outage {
 
     fn spares(&self, cluster: &Cluster<'_>, election: &Electorate, leader: u16) -> bool {
         let side = |host: &u16| self.partitioned.contains(host);
-        let (mut near, far): (Vec<u16>, _) =
-            (0..cluster.plan.nodes).partition(|host| side(host) == side(&leader));
+        let mut near = Vec::from_iter((0..cluster.plan.nodes).filter(|n| side(n) == side(&leader)));
         near.retain(|host| !self.restarted.contains(host) && !self.paused.contains(host));
         let needed = match election.has_majority_quorum() {
             true => election.quorum,
             false => election.hosts.len(),
         };
-        // A member has one rank, so two leaders that are each other's candidates cannot both stay.
-        let has_rival = cluster.world.elections.iter().any(|other| {
-            let shared = far.iter().filter(|host| election.hosts.contains(host));
-            other.hosts.contains(&leader)
-                && other.count(&far) >= other.quorum
-                && other.count(&Vec::from_iter(shared.copied())) > 0
-        });
-        near.contains(&leader) && election.count(&near) >= needed && !has_rival
+        near.contains(&leader) && election.count(&near) >= needed
     }
-}
-
-/// Returns the other hosts of the main election, in random order.
-pub(super) fn followers(cluster: &mut Cluster<'_>, leader: u16) -> Vec<u16> {
-    let hosts = cluster.world.main().hosts.iter().copied();
-    shuffled(&mut cluster.rng, hosts.filter(|host| *host != leader))
 }

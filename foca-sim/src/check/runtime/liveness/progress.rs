@@ -48,13 +48,17 @@ pub(super) fn expect_recovery(run: &mut Run<'_>) -> Option<u16> {
     let plan = run.cluster.plan;
     // A demotion may be waiting for the rate limit.
     let delay = run.cluster.delay_max(run.cluster.load.writers.start);
-    let period = plan.config.probe_period;
-    // A ping that was lost during the faults interrupts its leader only when it times out.
-    let ping = period * 2 + run.cluster.pause_tolerance.min(QUORUM_PAUSE_MAX) / 2;
-    let lasts = ping.max(period * STABLE_PERIODS + delay);
+    let lasts = stable_for(plan.config.probe_period, run.cluster.pause_tolerance, delay);
     let has_recovered = expect(run, (0..plan.nodes).collect(), lasts, Instant::ZERO);
     run.workload.is_reliable = has_recovered;
     has_recovered.then(|| run.cluster.leaders()[0])
+}
+
+/// Returns how long a cluster must be stable to count as recovered.
+fn stable_for(period: Duration, pause_tolerance: Duration, rate_limit: Duration) -> Duration {
+    // A ping that was lost during the faults interrupts its leader only when it times out.
+    let ping = period * 2 + pause_tolerance.min(QUORUM_PAUSE_MAX) / 2;
+    ping.max(period * STABLE_PERIODS + rate_limit)
 }
 
 /// Checks at every tick that the `healthy` members list each other and have a leader, until that
@@ -75,51 +79,31 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
     while run.cluster.now() < not_before.max(holds_since + lasts) {
         run.advance(run.tick);
         let now = run.cluster.now();
-        let mut leaderless = Vec::new();
+        let mut leaderless = None;
         for (election, previous) in previous.iter_mut().enumerate() {
             let leaders = run.cluster.leaders_of(election);
             if !has_leader(&run.cluster, election, &healthy, &leaders, previous) {
-                let seen = format!("{leaders:?} lead election {election} after {previous:?}");
-                leaderless.push((waits_for(&run.cluster, election, &healthy), seen));
+                leaderless = Some(format!("{leaders:?} lead {election} after {previous:?}"));
             }
             *previous = leaders;
         }
-        let Staleness {
-            unlisted,
-            listed_since,
-            ..
-        } = *staleness(run);
-        let elects_by = calm_at.max(listed_since) + elects_within;
-        let lapse = if let Some((observer, host)) = unlisted {
-            Some((
-                Invariant::Core,
-                lists_by,
-                format!("{observer} does not list {host}"),
-            ))
-        } else if let Some(host) = (faulty == 0)
-            .then(|| run.cluster.view_problem(None))
-            .flatten()
+        let elects_by = calm_at.max(staleness(run).listed_since) + elects_within + tolerance;
+        let lapse = if let Some((observer, host)) = staleness(run).unlisted {
+            let seen = format!("{observer} does not list {host}");
+            Some((Invariant::Core, lists_by, seen))
+        } else if faulty == 0
+            && let Some(host) = run.cluster.view_problem()
         {
-            Some((
-                Invariant::Views,
-                lists_by,
-                format!("{host} has not converged"),
-            ))
+            let seen = format!("{host} has not converged");
+            Some((Invariant::Views, lists_by, seen))
         } else {
-            leaderless
-                .into_iter()
-                .min()
-                .map(|(wait, seen)| (Invariant::Progress, elects_by + wait, seen))
+            leaderless.map(|seen| (Invariant::Progress, elects_by, seen))
         };
         let Some((invariant, deadline, seen)) = lapse else {
             continue;
         };
         if now > deadline {
-            let seen = format!(
-                "{seen}, {:?} into the phase{}",
-                now.duration_since(started),
-                describe(&run.cluster)
-            );
+            let seen = format!("{seen}, {:?} into the phase", now.duration_since(started));
             run.cluster.violate(invariant, seen);
             return false;
         }
@@ -141,16 +125,7 @@ fn has_leader(
         .candidates(election)
         .into_iter()
         .partition(|host| healthy.contains(host));
-    // A member does not step down for one election while it leads another, or is about to again
-    // after a rejection.
-    let config = &cluster.plan.config;
-    let is_recent = |at: Instant| cluster.now() < at + config.handover_delay + config.probe_period;
-    let is_blocked = faulty.iter().any(|host| {
-        let process = &cluster.processes[host];
-        let leads = process.leads_any() || process.rejected_at.is_some_and(is_recent);
-        leads && !cluster.process_faults.is_paused(process.addr)
-    });
-    if near.len() < electorate.quorum || is_blocked && leaders.is_empty() {
+    if near.len() < electorate.quorum {
         return true;
     }
     match faulty.is_empty() || electorate.has_majority_quorum() {
@@ -159,44 +134,15 @@ fn has_leader(
     }
 }
 
-/// Returns how long an election may wait for a silent candidate. With a quorum, the pause tolerance
-/// applies only to one that has led.
-fn waits_for(cluster: &Cluster<'_>, election: usize, healthy: &[u16]) -> Duration {
-    let electorate = &cluster.world.elections[election];
-    let has_led = |host: &u16| {
-        let running = cluster
-            .processes
-            .get(host)
-            .filter(|_| !healthy.contains(host));
-        cluster.exited_leaders.contains(host) || running.is_some_and(|process| process.has_led)
-    };
-    match electorate.quorum == 1 || electorate.hosts.iter().any(has_led) {
-        true => cluster.pause_tolerance,
-        false => Duration::ZERO,
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Describes whom each process lists and names as the leader.
-fn describe(cluster: &Cluster<'_>) -> String {
-    let lines = cluster.processes.iter().map(|(host, process)| {
-        let view = process.node.view();
-        let members = view.iter().map(|member| {
-            format!(
-                "{} {:?} {}",
-                member.name(),
-                member.state,
-                member.tag("role")
-            )
-        });
-        let named = process
-            .jobs
-            .iter()
-            .map(|(index, job)| (index, job.named.map(|id| id.to_string())));
-        let named = Vec::from_iter(named);
-        format!(
-            "\n  {host} names {named:?}, and lists {}",
-            Vec::from_iter(members).join(", ")
-        )
-    });
-    lines.collect()
+    #[test]
+    fn recovery_outlasts_the_pings_of_the_previous_outage() {
+        let period = Duration::from_millis(100);
+        let stable = stable_for(period, Duration::from_secs(120), Duration::ZERO);
+        // A ping times out after one and a half periods, and half of a pause of three seconds.
+        assert!(stable > Duration::from_millis(1_650));
+    }
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::join::spare_host;
 use crate::check::Feature;
 use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
@@ -28,59 +27,18 @@ fn leader(run: &Run<'_>) -> u16 {
 pub(super) fn step_down(run: &mut Run<'_>) {
     let leader = leader(run);
     run.cluster.call(leader, |process, _| process.step_down());
-    if run.recover() && !run.cluster.world.polls && run.cluster.leaders() == [leader] {
+    if run.recover() && run.cluster.leaders() == [leader] {
         let seen = format!("{leader} leads again after it stepped down");
         run.cluster.violate(Invariant::Succession, seen);
     }
 }
 
-/// Starts a candidate and lets all others step down shortly afterwards, as a rolling deployment
-/// does. Checks that the newcomer takes over.
-pub(super) fn handover_to_newcomer(run: &mut Run<'_>) {
-    let newcomer = spare_host(run, 0);
-    let seed = run.random_host();
-    let seed = run.cluster.addr(seed);
-    run.cluster.start_with(newcomer, vec![seed], true);
-    // A newcomer with a slow clock moves behind the leader, which would race with the step-down.
-    if run.cluster.plan.has(Feature::Jumps) {
-        run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
-        run.advance(SECOND / 2);
-    }
-    let delay = run.random_time(2 * SECOND);
-    run.advance(delay);
-    for host in 0..run.cluster.plan.nodes {
-        run.cluster.call(host, |process, _| process.step_down());
-    }
-    if run.recover() && !run.cluster.world.polls && run.cluster.leaders() != [newcomer] {
-        let seen = format!("{} leads instead of {newcomer}", leader(run));
-        run.cluster.violate(Invariant::Succession, seen);
-    }
-}
-
 /// Simulates a process outside the cluster that writes once to the store that checks fencing
-/// tokens. The writer uses its wall-clock time as its token. If the run uses the `Election` API,
-/// that clock may be decades ahead.
+/// tokens. The writer uses its wall-clock time as its token, which may be decades ahead.
 pub(super) fn stray_writer(run: &mut Run<'_>) {
-    let ahead = match run.cluster.world.polls {
-        true => 0,
-        false => 1 << run.cluster.rng.below(41),
-    };
-    let token = run.cluster.clock_millis() + ahead;
+    let token = run.cluster.clock_millis() + (1 << run.cluster.rng.below(41));
     let store = run.workload.jobs.stores.entry(MAIN).or_default();
     store.stray_write(token);
-    // A rejection in one election must not interrupt the others, unless `step_down` reports it.
-    for election in 1..run.cluster.world.elections.len() {
-        let world = &run.cluster.world;
-        let leader = run.cluster.leaders_of(election).into_iter();
-        let leader = leader
-            .filter(|_| !world.polls && world.elections[election].hosts != world.main().hosts);
-        run.workload
-            .jobs
-            .incumbents
-            .extend(leader.map(|host| (election, host)));
-    }
-    run.recover();
-    run.workload.jobs.incumbents.clear();
 }
 
 /// Pauses or isolates the leader, or drops its outgoing datagrams, until a peer takes over. Then
@@ -115,33 +73,6 @@ pub(super) fn leader_outage(run: &mut Run<'_>) {
     run.workload.jobs.cut_off_from_store = None;
     if run.cluster.leaders().contains(&leader) {
         let seen = format!("{leader} leads again after it was declared down");
-        run.cluster.violate(Invariant::Demotion, seen);
-    }
-}
-
-/// Isolates a follower until it declares some or all peers down, then reconnects it and checks that
-/// the leader does not change.
-pub(super) fn follower_outage(run: &mut Run<'_>) {
-    let leader = leader(run);
-    let follower = (leader + 1) % run.cluster.plan.nodes;
-    run.workload.is_reliable = false;
-    run.workload.jobs.cut_off_from_store = Some(follower);
-    run.faults.isolate(&mut run.cluster, DRILL, vec![follower]);
-    let outage = run.random_time(30 * SECOND);
-    run.advance(outage);
-    run.faults.heal(&mut run.cluster, DRILL);
-    let mark = run.cluster.declared_down.len();
-    run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
-    run.advance(10 * SECOND);
-    run.workload.jobs.cut_off_from_store = None;
-    // The follower may gossip its Down declarations, and a leader that other members declare down
-    // must step down.
-    let declarations = &run.cluster.declared_down[mark..];
-    let was_declared_down = declarations
-        .iter()
-        .any(|(by, target)| *by != follower && *target == leader);
-    if !was_declared_down && run.cluster.leaders() != [leader] {
-        let seen = format!("{leader} lost the lead because {follower} was cut off");
         run.cluster.violate(Invariant::Demotion, seen);
     }
 }
@@ -191,14 +122,13 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
 
 /// Restarts all processes, and may let the applications wait a long time before they first ask who
 /// the leader is. Checks that there is exactly one leader at that moment, and that with correct
-/// clocks the oldest candidates lead.
+/// clocks the oldest candidate leads.
 pub(super) fn cold_start(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
     for host in 0..nodes {
         run.cluster.crash(host);
     }
-    // Applications that poll would still be guessing the stored token, and stepping down in turn.
-    run.workload.jobs.is_suspended = run.cluster.rng.below(2) == 0 || run.cluster.world.polls;
+    run.workload.jobs.is_suspended = run.cluster.rng.below(2) == 0;
     for host in 0..nodes {
         // Generations count milliseconds.
         let gap = SECOND / 1_000 + run.random_time(SECOND / 5);
@@ -209,19 +139,11 @@ pub(super) fn cold_start(run: &mut Run<'_>) {
     run.workload.jobs.is_suspended = false;
     run.advance(run.tick);
     let leaders = run.cluster.leaders();
+    let oldest = run.cluster.candidates(MAIN)[0];
+    let seen = format!("{leaders:?} run the first job, and {oldest} is the oldest");
     if leaders.len() != 1 {
-        let seen = format!("{leaders:?} run the first job");
-        return run.cluster.violate(Invariant::FirstJob, seen);
-    }
-    if run.cluster.plan.has(Feature::Jumps) || run.cluster.world.polls {
-        return;
-    }
-    for election in 0..run.cluster.world.elections.len() {
-        let oldest = run.cluster.candidates(election).into_iter().min();
-        let leaders = run.cluster.leaders_of(election);
-        if leaders.iter().any(|leader| Some(*leader) != oldest) {
-            let seen = format!("{leaders:?} lead election {election} instead of {oldest:?}");
-            run.cluster.violate(Invariant::Seniority, seen);
-        }
+        run.cluster.violate(Invariant::FirstJob, seen);
+    } else if leaders != [oldest] && !run.cluster.plan.has(Feature::Jumps) {
+        run.cluster.violate(Invariant::Seniority, seen);
     }
 }

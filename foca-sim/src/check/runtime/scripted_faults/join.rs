@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::Link;
+use crate::check::Plan;
 use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::plan::round_trip_max;
@@ -17,7 +18,7 @@ pub(super) const SPARE_HOSTS: u16 = 2;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns a spare host with a fresh address that no member remembers.
-pub(super) fn spare_host(run: &mut Run<'_>, index: u16) -> u16 {
+fn spare_host(run: &mut Run<'_>, index: u16) -> u16 {
     let host = run.cluster.plan.nodes + index;
     *run.cluster.moves.entry(host).or_default() += 1;
     host
@@ -59,11 +60,7 @@ pub(super) fn two_newcomers(run: &mut Run<'_>) {
 pub(super) fn slow_join(run: &mut Run<'_>) {
     let host = spare_host(run, 0);
     let plan = run.cluster.plan;
-    let mut latency_max = round_trip_max(&plan.config);
-    if run.cluster.world.regions > 1 {
-        latency_max = latency_max.saturating_sub(plan.between_regions);
-    }
-    let latency = run.random_time(latency_max);
+    let latency = run.random_time(latency_max(plan, run.cluster.world.regions));
     let link = Link {
         latency: latency..=latency + SECOND / 500,
         ..Link::default()
@@ -82,6 +79,11 @@ pub(super) fn slow_join(run: &mut Run<'_>) {
         run.cluster.violate(Invariant::ReadyTags, seen);
     }
     run.cluster.set_link(&Link::default());
+}
+
+/// Returns the longest latency of a slow join, to which the network adds that between regions.
+fn latency_max(plan: &Plan, regions: u16) -> Duration {
+    round_trip_max(&plan.config).saturating_sub(plan.between_regions * u32::from(regions > 1))
 }
 
 pub(super) fn seed_alias(run: &mut Run<'_>) {
@@ -119,4 +121,19 @@ pub(super) fn small_mtu(run: &mut Run<'_>) {
         run.cluster.violate(Invariant::SmallMtu, seen);
     }
     set_mtu(run, usize::MAX);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::Selection;
+    use crate::check::runtime::plan;
+
+    #[test]
+    fn slow_join_between_regions_stays_within_twice_the_round_trip_of_the_preset() {
+        let mut plan = plan(0, 3, &Selection::default());
+        plan.between_regions = Duration::from_millis(100);
+        let millis = [1, 3].map(|regions| latency_max(&plan, regions).as_millis());
+        assert_eq!(millis, [250, 150]);
+    }
 }

@@ -19,12 +19,10 @@ const DRILLS_PER_RUN: usize = 3;
 
 type Drill = fn(&mut Run<'_>);
 
-const DRILLS: [(&str, Drill); 20] = [
+const DRILLS: [(&str, Drill); 18] = [
     ("step down", election::step_down),
-    ("handover to a newcomer", election::handover_to_newcomer),
     ("stray writer", election::stray_writer),
     ("outage of the leader", election::leader_outage),
-    ("outage of a follower", election::follower_outage),
     ("leader in the minority", election::leader_in_minority),
     ("cold start", election::cold_start),
     ("two newcomers", join::two_newcomers),
@@ -42,12 +40,13 @@ const DRILLS: [(&str, Drill); 20] = [
     ("cost of a fault", cost::faulty_member),
 ];
 
-/// Runs the random faults, the recovery and the drills.
+/// Runs the random faults, the recovery and the drills. The last two rely on a leader, which
+/// overlapping elections do not guarantee.
 pub(super) fn execute(run: &mut Run<'_>) {
     let plan = run.cluster.plan;
     run.inject_faults();
     run.workload.is_busy = false;
-    if !run.recover() {
+    if run.cluster.world.overlaps() || !run.recover() {
         return;
     }
     // Drills start from a network without delayed datagrams.
