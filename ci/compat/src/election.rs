@@ -73,6 +73,7 @@ macro_rules! version {
             }
         }
 
+        #[allow(deprecated, reason = "the oldest releases have no `Election`")]
         fn $start(number: u16, wire: &Rc<RefCell<Wire>>) -> Worker {
             let id = $runtime::NodeId::new(addr(number), 10 + u64::from(number));
             let config = $runtime::NodeConfig::new(id, $runtime::PostcardCodec)

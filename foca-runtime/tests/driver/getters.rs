@@ -26,7 +26,7 @@ fn traffic(keep_gone: Duration, mut inspect: impl FnMut(&Member)) -> u64 {
         }
         for member in &members {
             // Joining an election and becoming leader are gossiped, so both runs must do it.
-            let _ = member.handle.leading(|_| true);
+            let _ = member.handle.election(|_| true).leadership();
             inspect(member);
         }
         net.run(&mut members.iter_mut().collect::<Vec<_>>(), SECOND);
@@ -40,7 +40,7 @@ fn getters_do_not_change_traffic() {
         let handle = &member.handle;
         let ring = handle.view().ring(|_| true);
         assert!(!ring.owners("user:42", 2).is_empty());
-        drop((handle.leading(|_| true), handle.readiness()));
+        drop((handle.election(|_| true).leader(), handle.readiness()));
         assert!(handle.prometheus().contains("foca_members"));
     });
     assert_eq!(inspected, traffic(Duration::ZERO, |_| {}));
