@@ -1,6 +1,7 @@
 """The election object."""
 
 import asyncio
+import time
 
 import foca_cluster
 import pytest
@@ -53,6 +54,28 @@ def test_quorum_is_awaited_and_lost_in_asyncio() -> None:
             await asyncio.wait_for(waiter, 20)
 
     asyncio.run(main())
+
+
+def test_only_a_candidate_in_two_elections_is_warned(caplog: pytest.LogCaptureFixture) -> None:
+    def warnings() -> int:
+        return sum("share one rank" in record.getMessage() for record in caplog.records)
+
+    with (
+        blocking.join(ANY, profile="local", meta=WORKER) as replacing,
+        blocking.join(ANY, profile="local", meta=WORKER) as keeping,
+    ):
+        for tags in (WORKER, {}):
+            election = replacing.election(**tags)
+            election.elected(timeout=20)
+        time.sleep(1)
+        kept = [keeping.election(**tags) for tags in (WORKER, {})]
+        assert all(election.elected(timeout=20) for election in kept)
+        deadline = time.monotonic() + 20
+        while not warnings() and time.monotonic() < deadline:
+            assert election.leadership
+            time.sleep(0.1)
+        time.sleep(1)
+    assert warnings() == 1
 
 
 def test_bad_arguments_are_explained() -> None:

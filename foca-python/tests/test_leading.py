@@ -1,4 +1,4 @@
-"""Leader election through ``Node.leading``."""
+"""The deprecated ``Node.leading`` and ``Node.step_down``."""
 
 import asyncio
 import time
@@ -8,6 +8,8 @@ import pytest
 from foca_cluster import blocking
 
 ANY = "127.0.0.1:0"
+
+pytestmark = pytest.mark.filterwarnings("error")
 
 
 def worker(*seeds: str) -> blocking.Node:

@@ -40,7 +40,10 @@ def test_lifespan_runs_tasks_until_shutdown(caplog: pytest.LogCaptureFixture) ->
     assert "no disk" in str(record.exc_info)
 
 
-def test_task_that_joined_an_election_steps_down_and_restarts() -> None:
+@pytest.mark.parametrize("observed", [[], [{"role": "web"}]])
+def test_task_that_joined_an_election_steps_down_and_restarts(
+    observed: list[dict[str, str]],
+) -> None:
     seeds: list[str] = []
     runs: list[str] = []
 
@@ -55,6 +58,8 @@ def test_task_that_joined_an_election_steps_down_and_restarts() -> None:
 
         async def work(node: Node) -> None:
             await node.election(role="worker").elected()
+            for tags in observed:
+                assert node.election(**tags).leadership is None
             runs.append(node.addr)
             if len(runs) < 3:
                 raise ConnectionError("no database")

@@ -241,6 +241,11 @@ class Node(RunningNode):
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.
 
+        Make each member a candidate in one election, keep the result, and let that leader run all
+        the jobs. Disjoint elections, such as one per zone, and observing others are supported too.
+        Spread work with ``ring``, and use a lock in the store for strict exclusion. A member that
+        stays a candidate in two elections logs a warning, because they share its rank and token.
+
         The longest-running candidate leads. A member that joins, steps down, or returns after it
         was declared down goes to the back of the line of succession. This node need not be a
         candidate. During a partition or after a pause two members can believe that they lead, so

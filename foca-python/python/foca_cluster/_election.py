@@ -15,6 +15,9 @@ if TYPE_CHECKING:
 
 Result = TypeVar("Result")
 
+ElectionKey = tuple[RunningNode, frozenset[tuple[str, str]], int]
+"""The node, tags and quorum of an election."""
+
 TOKEN_MAX = 2**64 - 1
 
 ON_JOIN: ContextVar[Callable[[BaseElection], None]] = ContextVar("ON_JOIN")
@@ -26,14 +29,17 @@ class Leadership:
     """A leader's fencing token and identity, to pass with every write to an external store."""
 
     token: int
-    """The fencing token. It exceeds that of every earlier leader that this member knows of."""
+    """The fencing token. It exceeds every token that this member knew of when its term started."""
 
     holder: str
     """Identifies this process, as ``"ADDRESS#GENERATION"``."""
 
 
 class BaseElection:
-    """A leader election among the members that match a set of tags."""
+    """A leader election among the members that match a set of tags.
+
+    A member should be a candidate in one election, whose leader runs all the jobs.
+    """
 
     def __init__(self, node: RunningNode, tags: Mapping[str, str], quorum: int) -> None:
         """Join the election. ``Node.election`` calls this."""
@@ -87,6 +93,9 @@ class BaseElection:
     def step_down(self) -> None:
         """Move this node behind all other candidates in every election, so that another leads."""
         self._native.step_down()
+
+    def _key(self) -> ElectionKey:
+        return self._node, frozenset(self._tags.items()), self._quorum
 
     def _timeout_error(self, what: str, timeout: float | None) -> TimeoutError:
         """Build a timeout error that describes the state of the election."""

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager
 
     from ._asyncio import Node
+    from ._election import ElectionKey
 
     Task = Callable[[Node], Coroutine[Any, Any, None]]
 
@@ -37,7 +38,8 @@ def lifespan(
         join: called at startup to create the node.
         tasks: background tasks, each called with the node and cancelled at shutdown. Their
             exceptions are logged. A task that has joined an election is then restarted after 1 to
-            30 seconds, because its peers still wait for this node. If it led, the node steps down.
+            30 seconds, because its peers still wait for this node. If the node leads any election
+            that the task has joined, it steps down.
 
     """
 
@@ -56,13 +58,9 @@ def lifespan(
 
 
 async def _run(task: Task, node: Node) -> None:
-    election: BaseElection | None = None
-
-    def on_join(joined: BaseElection) -> None:
-        nonlocal election
-        election = joined
-
-    ON_JOIN.set(on_join)
+    # Holds no elections, so that the task can replace its own.
+    joined: set[ElectionKey] = set()
+    ON_JOIN.set(lambda election: joined.add(election._key()))
     clock = asyncio.get_running_loop().time
     delay = RESTART_DELAY_MIN
     while True:
@@ -70,15 +68,22 @@ async def _run(task: Task, node: Node) -> None:
         try:
             await task(node)
         except Exception as error:
-            if election is None or isinstance(error, EndedError):
+            if not joined or isinstance(error, EndedError):
                 _log.exception("lifespan task failed: %r", task)
                 return
             if clock() - started >= RESTART_DELAY_MAX:
                 delay = RESTART_DELAY_MIN
             _log.exception("lifespan task failed, and restarts in %g s: %r", delay, task)
-            if election.leadership:
-                election.step_down()
         else:
             return
+        _step_down(joined)
         await asyncio.sleep(delay)
         delay = min(2 * delay, RESTART_DELAY_MAX)
+
+
+def _step_down(joined: set[ElectionKey]) -> None:
+    """Step down if the node leads one of these elections."""
+    for node, tags, quorum in tuple(joined):
+        election = BaseElection(node, dict(tags), quorum)
+        if election.leadership:
+            election.step_down()

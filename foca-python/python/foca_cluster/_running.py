@@ -234,17 +234,15 @@ class RunningNode:
     def leading(self, /, **tags: str) -> int | None:
         """Return the fencing token if this node leads the members with these tags, else ``None``.
 
-        A shorthand for an ``election`` without a quorum. Call it before every job, as in
-        ``node.leading(role="worker")``, and call ``step_down`` if the external store that the job
-        writes to rejects the token.
+        Deprecated: keep the result of ``election``, and read its ``leadership`` before every job.
         """
         return self._native.leading(checked_meta(tags))
 
     def step_down(self) -> None:
         """Report that the store rejected the token of ``leading``, and let the next candidate lead.
 
-        This node does not know which token the external store holds, so its next fencing token is a
-        guess. Prefer ``Election.rejected``, or ``Election.step_down`` for a planned handover.
+        Deprecated: use ``Election.rejected``, or ``Election.step_down`` for a planned handover.
+        This node does not know which token the store holds, so its next fencing token is a guess.
         """
         self._native.step_down()
 
