@@ -238,11 +238,13 @@ impl Node {
     }
 
     /// Returns the fencing token if this node is the leader among the members with these tags.
+    #[expect(deprecated, reason = "deprecated in Python too")]
     fn leading(&self, tags: Meta) -> PyResult<Option<u64>> {
         let _log = self.lifecycle.enter()?;
         Ok(self.handle.leading(|member| has(member, &tags)))
     }
 
+    #[expect(deprecated, reason = "deprecated in Python too")]
     fn step_down(&self) -> PyResult<()> {
         let _log = self.lifecycle.enter()?;
         self.handle.step_down();

@@ -16,7 +16,6 @@ use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Participant, Position, Records, Standings, Tally};
 use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::Record;
-use crate::election::stability::Stability;
 use crate::election::token::Token;
 use crate::election::{Action, Context, MemberTable};
 use crate::view::publisher::MemberChange;
@@ -431,8 +430,8 @@ impl<I: Addressable> ElectionState<I> {
 
     /// Raises the fencing token after a store has rejected it. This covers stores that do not
     /// reveal which token they hold.
-    pub(crate) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
-        let clock_millis = stability.clock_millis(now);
+    pub(crate) fn on_rejected_blindly(&mut self, context: &Context<'_, I>) {
+        let clock_millis = context.stability.clock_millis(context.now);
         self.token.raise_blindly(self.greatest_token, clock_millis);
         self.publish_token();
     }

@@ -222,6 +222,34 @@ where
         }
     }
 
+    /// Returns the fencing token if this node leads the given candidates, in an
+    /// [`election`](Self::election) without a quorum.
+    ///
+    /// Without a holder, the store can only check `token <= $1`, which accepts two members with the
+    /// same token. That happens in about one of 250,000 leader changes, or if they started in the
+    /// same millisecond and never met.
+    #[deprecated(since = "0.1.4", note = "keep an `election`, and use `leadership`")]
+    #[must_use]
+    pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
+        let (_, leadership) = self.evaluate_election(&CampaignId::default(), &candidates, 1);
+        leadership.map(|leadership| leadership.token)
+    }
+
+    /// Reports that the external store rejected the fencing token from [`leading`](Self::leading),
+    /// and hands leadership to the next candidate.
+    ///
+    /// The token that the store holds is unknown, so this node's next token is a guess: the current
+    /// time plus a margin. While each token is rejected within a second of its first use, the
+    /// margin doubles from four minutes to a day and a half. Tokens can thus get far ahead of the
+    /// clock, and a restarted cluster then needs many rejections to catch up.
+    #[deprecated(since = "0.1.4", note = "use `Election::rejected` or its `step_down`")]
+    pub fn step_down(&self) {
+        self.elect(|election, context| {
+            election.step_down(context);
+            election.on_rejected_blindly(context);
+        });
+    }
+
     /// Lets a handle that was never read continue the dropped campaign that matches its filter.
     fn resume_campaign(
         &self,
@@ -241,7 +269,7 @@ where
     }
 
     /// Runs `command` on the election state. Returns `None` if this node is no longer a member.
-    pub(super) fn elect<R>(
+    fn elect<R>(
         &self,
         command: impl FnOnce(&mut ElectionState<I>, &Context<'_, I>) -> R,
     ) -> Option<R> {
@@ -250,7 +278,7 @@ where
             .command(|state, _| state.engine.elect(command))
     }
 
-    pub(super) fn evaluate_election(
+    fn evaluate_election(
         &self,
         campaign: &CampaignId,
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,

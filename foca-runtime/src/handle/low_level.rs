@@ -7,10 +7,9 @@ use foca_core::{
 };
 
 use crate::driver::event_queue::EventQueue;
-use crate::election::campaign_id::CampaignId;
 use crate::engine::Phase;
 use crate::node::leave::FLUSH_PERIODS;
-use crate::{Addressable, Ended, Events, Handle, MemberView};
+use crate::{Addressable, Ended, Events, Handle};
 
 /// # Low-level protocol access
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
@@ -161,53 +160,5 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// under the node lock.
     pub fn with_broadcasts<R>(&self, access: impl FnOnce(&mut B) -> R) -> R {
         access(self.shared().lock().engine.node.broadcasts_mut())
-    }
-}
-
-/// # Low-level elections
-impl<I, C, B> Handle<I, C, B>
-where
-    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
-    C: Codec<I>,
-    B: Broadcasts<I>,
-{
-    /// Returns the fencing token if this node leads the given candidates. Shorthand for an
-    /// [`election`](Self::election) without a quorum, which is the usual way.
-    ///
-    /// Without a holder, the store can only check `token <= $1`, which accepts two members with the
-    /// same token. That happens in about one of 250,000 leader changes, or if they started in the
-    /// same millisecond and never met.
-    ///
-    /// ```
-    /// use foca_runtime::Handle;
-    ///
-    /// /// To be called every second. `write` returns whether the store accepted the token.
-    /// fn report(node: &Handle, write: impl Fn(u64) -> bool) {
-    ///     let token = node.leading(|member| member.tag("role") == "worker");
-    ///     if token.is_some_and(|token| !write(token)) {
-    ///         node.step_down();
-    ///     }
-    /// }
-    /// ```
-    #[must_use]
-    pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
-        let (_, leadership) = self.evaluate_election(&CampaignId::default(), &candidates, 1);
-        leadership.map(|leadership| leadership.token)
-    }
-
-    /// Reports that the external store rejected the fencing token from [`leading`](Self::leading),
-    /// and hands leadership to the next candidate.
-    ///
-    /// The token that the store holds is unknown, so this node's next token is a guess: the current
-    /// time plus a margin. While each token is rejected within a second of its first use, the
-    /// margin doubles from four minutes to a day and a half, so three candidates need about twenty
-    /// rejections to overtake a token that is a day ahead. Prefer
-    /// [`Election::rejected`](crate::Election::rejected), or
-    /// [`Election::step_down`](crate::Election::step_down) for a planned handover.
-    pub fn step_down(&self) {
-        self.elect(|election, context| {
-            election.step_down(context);
-            election.on_rejected_blindly(context.now, context.stability);
-        });
     }
 }

@@ -1,4 +1,5 @@
 //! Leader election under faults. `foca-sim check --runtime` fuzzes the same guarantees.
+#![expect(deprecated, reason = "released programs poll `leading`")]
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

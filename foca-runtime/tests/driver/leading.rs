@@ -1,4 +1,5 @@
 //! `Handle::leading` and ring ownership.
+#![expect(deprecated, reason = "released programs poll `leading`")]
 
 use std::time::Duration;
 

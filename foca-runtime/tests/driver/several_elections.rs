@@ -1,4 +1,5 @@
 //! Members that are in more than one election, or in different ones.
+#![expect(deprecated, reason = "released programs poll `leading`")]
 
 use std::collections::BTreeMap;
 use std::time::Duration;
