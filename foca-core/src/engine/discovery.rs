@@ -10,6 +10,10 @@ use crate::engine::timers::Timer;
 use crate::membership::table::{DRAWS_EXTRA_MAX, Slot};
 use crate::{Identity, Instant, Message, State};
 
+/// Number of reconnect rounds in which all failed members are tried, unless that takes more than
+/// one extra attempt per second.
+const SWEEP_ROUNDS: usize = 6;
+
 impl<T: Types> Machine<T> {
     /// Queues a join request. `proof` is the token from the peer's `Challenge`, or 0.
     pub(crate) fn announce_to(&mut self, now: Instant, to: T::I, proof: u32) -> bool {
@@ -19,21 +23,23 @@ impl<T: Types> Machine<T> {
 
     /// Tries to rejoin through departed members while no peer is active.
     pub(crate) fn rejoin_due(&mut self, now: Instant) {
-        self.schedule_rejoin(now);
+        let pause = self.schedule_rejoin(now);
         let wanted = self.config.indirect_probes;
-        if !self.reconnect(now, State::Down, wanted) {
+        if !self.reconnect(now, State::Down, wanted, self.extra_attempts(pause)) {
             // A member that left may have restarted, or its leave may have been forged.
-            self.reconnect(now, State::Left, wanted);
+            self.reconnect(now, State::Left, wanted, 0);
         }
     }
 
-    pub(crate) fn schedule_rejoin(&mut self, now: Instant) {
+    /// Schedules the next rejoin attempt, and returns the time until then.
+    pub(crate) fn schedule_rejoin(&mut self, now: Instant) -> Duration {
         // Add jitter within the second half of the backoff, so that members do not synchronize.
         let half = self.gossip.discovery.next_rejoin_backoff(&self.config) / 2;
-        let at = now + half + self.random.within(half);
+        let pause = half + self.random.within(half);
         // Half of the minimum backoff can round to zero.
-        let at = at.max(now + Duration::from_micros(1));
+        let at = (now + pause).max(now + Duration::from_micros(1));
         self.schedule.set(Timer::Lonely, at);
+        pause
     }
 
     /// Announces to down members, in case they have recovered.
@@ -42,15 +48,26 @@ impl<T: Types> Machine<T> {
             return self.schedule.stop(Timer::AnnounceToDown);
         };
         self.schedule.set(Timer::AnnounceToDown, now + task.every);
-        self.reconnect(now, State::Down, task.members);
+        let extra = self.extra_attempts(task.every);
+        self.reconnect(now, State::Down, task.members, extra);
     }
 
-    /// Announces to up to `wanted` departed members in `state`, preferring recent departures.
-    /// Returns whether there was any.
-    fn reconnect(&mut self, now: Instant, state: State, wanted: usize) -> bool {
+    /// Returns the number of attempts to add to a round of reconnects that `pause` follows.
+    fn extra_attempts(&self, pause: Duration) -> usize {
+        if self.config.periodic_announce_to_down.is_none() {
+            return 0;
+        }
+        let departed = self.members.table().inactive();
+        let failed = departed.filter(|member| member.state == State::Down);
+        (failed.count() / SWEEP_ROUNDS).min(pause.as_secs() as usize)
+    }
+
+    /// Announces to up to `wanted` departed members in `state`, preferring recent departures, and
+    /// to `extra` more in turn. Returns whether there was any.
+    fn reconnect(&mut self, now: Instant, state: State, wanted: usize, extra: usize) -> bool {
         let mut chosen = Vec::new();
-        while chosen.len() < wanted
-            && let Some(slot) = self.draw_recent(now, state, &chosen)
+        while chosen.len() < wanted.saturating_add(extra)
+            && let Some(slot) = self.next_target(now, state, &chosen, chosen.len() >= wanted)
         {
             chosen.push(slot);
             self.announce_to(now, self.members[slot].member.id.clone(), 0);
@@ -58,17 +75,30 @@ impl<T: Types> Machine<T> {
         !chosen.is_empty()
     }
 
-    /// Returns the member that departed last, in a random sample of those in `state` that are
-    /// neither `chosen` nor suppressed by flap damping.
-    fn draw_recent(&mut self, now: Instant, state: State, chosen: &[Slot]) -> Option<Slot> {
+    /// Returns a member in `state` that is neither `chosen` nor suppressed by flap damping: the one
+    /// that departed last in a random sample, or the next in turn.
+    fn next_target(
+        &mut self,
+        now: Instant,
+        state: State,
+        chosen: &[Slot],
+        is_extra: bool,
+    ) -> Option<Slot> {
         let table = self.members.table();
         let departed = table.inactive_len() as u32;
         let discovery = &mut self.gossip.discovery;
-        let mut left = discovery.next_sample_len(departed, &mut self.random);
+        let sample_len = match is_extra {
+            true => None,
+            false => discovery.next_sample_len(departed, &mut self.random),
+        };
+        let mut left = sample_len.unwrap_or(1);
         let mut latest = None;
         let mut latest_expiry = Instant::ZERO;
         // Iterator adapters would take more flash.
-        for slot in table.draw_inactive(&mut self.random) {
+        for mut slot in table.draw_inactive(&mut self.random) {
+            if sample_len.is_none() {
+                slot = table.inactive_slots()[discovery.next_in_turn(departed, &mut self.random)];
+            }
             if table[slot].member.state != state
                 || self.members.is_suppressed(now, slot)
                 || chosen.contains(&slot)

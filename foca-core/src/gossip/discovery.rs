@@ -7,6 +7,10 @@ use foca_base::random::Random;
 use crate::Config;
 use crate::config::settings::Periodic;
 
+/// Step between the tombstones that are tried in turn. A prime visits every position of a shorter
+/// list, and separates the members that departed together, which are likely to return together.
+const SWEEP_STRIDE: u32 = 1_000_000_007;
+
 /// Current intervals of peer discovery and rejoin attempts.
 pub(crate) struct Discovery {
     /// Current interval between requests for more members (`Announce`). `None` means the configured
@@ -18,6 +22,10 @@ pub(crate) struct Discovery {
     rejoin_backoff: Duration,
     /// Position in the cycle of [`next_sample_len`](Self::next_sample_len).
     reconnect_turn: u8,
+    /// The position that [`next_in_turn`](Self::next_in_turn) returned last, and the length of the
+    /// list at that time.
+    sweep_position: u32,
+    sweep_len: u32,
 }
 
 impl Discovery {
@@ -27,6 +35,8 @@ impl Discovery {
             is_new: true,
             rejoin_backoff: config.lonely_retry_min,
             reconnect_turn: 0,
+            sweep_position: 0,
+            sweep_len: 0,
         }
     }
 
@@ -49,17 +59,28 @@ impl Discovery {
     }
 
     /// Returns how many of the `departed` members to sample for the next reconnect attempt, which
-    /// goes to the one among them that departed last.
+    /// goes to the one among them that departed last. `None` means the next member in turn.
     ///
     /// After a partition the latest failures are usually the ones that can return. But members may
-    /// have crashed since, so the attempts rotate between the latest, a recent one and any.
-    pub(crate) fn next_sample_len(&mut self, departed: u32, random: &mut Random) -> u32 {
+    /// have crashed since, so the attempts rotate between the latest, a recent one and each.
+    pub(crate) fn next_sample_len(&mut self, departed: u32, random: &mut Random) -> Option<u32> {
         self.reconnect_turn = (self.reconnect_turn + 1) % 3;
         match self.reconnect_turn {
-            1 => departed,
-            2 if departed > 1 => departed >> (1 + random.below(departed.ilog2())),
-            _ => 1,
+            1 => Some(departed),
+            2 if departed > 1 => Some(departed >> (1 + random.below(departed.ilog2()))),
+            _ => None,
         }
+    }
+
+    /// Cycles through the positions in a list of `departed` members. It starts at random whenever
+    /// their number has changed, so that peers try different ones.
+    pub(crate) fn next_in_turn(&mut self, departed: u32, random: &mut Random) -> usize {
+        if core::mem::replace(&mut self.sweep_len, departed) != departed {
+            self.sweep_position = random.below(departed);
+        }
+        let next = self.sweep_position + SWEEP_STRIDE;
+        self.sweep_position = next.checked_rem(departed).unwrap_or(0);
+        self.sweep_position as usize
     }
 
     /// Returns how long to wait for a member list (`Feed`) before asking another member for one.

@@ -2,16 +2,28 @@
 
 use crate::support;
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::time::Duration;
 
-use foca_core::{Config, Member, State};
+use foca_core::{Config, Member, Message, State};
 use foca_sim_network::cluster::views_complete;
-use support::{Cluster, addr, form_cluster, seconds};
+use support::fixture::{Fixture, receivers};
+use support::{Cluster, addr, form_cluster, member, seconds};
 
 /// Makes all four members learn that the members `numbers` have departed.
-fn depart(network: &mut Cluster<SocketAddr>, numbers: std::ops::Range<u16>, state: State) {
-    for n in 0..4 {
+fn depart(network: &mut Cluster<SocketAddr>, numbers: Range<u16>, state: State) {
+    depart_at(network, 0..4, numbers, state);
+}
+
+fn depart_at(
+    network: &mut Cluster<SocketAddr>,
+    observers: Range<u16>,
+    numbers: Range<u16>,
+    state: State,
+) {
+    for n in observers {
         let records = numbers.clone().map(|gone| Member {
             id: addr(gone),
             incarnation: 0,
@@ -86,4 +98,86 @@ fn one_later_crash_delays_healing_little() {
         |network| depart(network, 110..111, State::Down),
     );
     assert!(times[15] <= seconds(45), "{times:?}");
+}
+
+/// Crashes 60 workers of each half, ten at a time.
+fn crash_workers(network: &mut Cluster<SocketAddr>) {
+    for first in (10..70).step_by(10) {
+        depart_at(network, 0..2, first..first + 10, State::Down);
+        depart_at(network, 2..4, first + 100..first + 110, State::Down);
+        network.run_for(seconds(2));
+    }
+}
+
+/// Rule: TASK-7
+#[test]
+fn partition_heals_within_a_minute_in_either_order() {
+    for times in [
+        healing_times(20, crash_workers, |_| {}),
+        healing_times(20, |_| {}, crash_workers),
+    ] {
+        assert!(times[10] <= seconds(30), "{times:?}");
+        assert!(times[19] <= seconds(60), "{times:?}");
+    }
+}
+
+/// Creates a node with `peers` active peers, and `count` departed ones in `state`.
+fn with_departed(config: &Config, peers: u16, count: u16, state: State) -> Fixture {
+    let mut fixture = Fixture::new(config, peers);
+    let departed = (10..10 + count).map(|n| member(n, 0, state));
+    fixture.node.restore(fixture.now, departed);
+    fixture
+}
+
+/// Returns the targets of the reconnect attempts within `time`.
+fn attempts(fixture: &mut Fixture, time: Duration) -> Vec<u16> {
+    let sent = fixture.advance_acking(time);
+    receivers(&sent, |message| matches!(message, Message::Announce { .. }))
+}
+
+/// Rule: TASK-7
+#[test]
+fn attempts_grow_with_the_failures_up_to_one_more_per_second() {
+    for (count, state, per_minute) in [
+        (0, State::Down, 0),
+        (5, State::Down, 6),
+        (12, State::Down, 18),
+        (60, State::Down, 66),
+        (240, State::Down, 66),
+        (240, State::Left, 0),
+    ] {
+        let mut fixture = with_departed(&Config::lan(), 1, count, state);
+        let sent = attempts(&mut fixture, seconds(60));
+        assert_eq!(sent.len(), per_minute, "{count} {state:?}");
+    }
+}
+
+/// Rule: TASK-7
+#[test]
+fn every_failed_member_is_tried_in_turn() {
+    for peers in [0, 1] {
+        for count in [6, 31, 60, 120] {
+            let mut fixture = with_departed(&Config::lan(), peers, count, State::Down);
+            let tried = attempts(&mut fixture, seconds(count.max(60).into()));
+            let distinct = BTreeSet::from_iter(tried).len();
+            assert_eq!(distinct, usize::from(count), "with {peers} peers");
+        }
+    }
+}
+
+/// Rule: TASK-7
+#[test]
+fn isolated_node_adds_attempts_only_with_the_periodic_task() {
+    let off = Config::lan().with(|settings| settings.periodic_announce_to_down = None);
+    let off = off.expect("valid config");
+    let sent = |config, count| {
+        let mut fixture = with_departed(config, 0, count, State::Down);
+        attempts(&mut fixture, seconds(3_000)).len()
+    };
+    // Three attempts every 4 to 8 s.
+    let usual = 1_400..1_600;
+    assert!(usual.contains(&sent(&off, 240)));
+    let lan = Config::lan();
+    assert!(usual.contains(&sent(&lan, 5)));
+    assert!((usual.start + 2_500..usual.end + 3_000).contains(&sent(&lan, 240)));
 }
