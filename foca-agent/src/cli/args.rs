@@ -256,8 +256,8 @@ pub(crate) struct AgentOptions {
     #[arg(long, value_name = "FILE")]
     pub(crate) members_json: Option<PathBuf>,
 
-    /// Persist state across restarts in this file: peers to rejoin, failed members, and tags set at
-    /// runtime. Agents must not share the file.
+    /// Persist state across restarts in this file: peers to rejoin and expect, failed members, and
+    /// tags set at runtime. Agents must not share the file.
     #[arg(long, value_name = "FILE")]
     pub(crate) state: Option<PathBuf>,
 
@@ -316,9 +316,10 @@ impl AgentOptions {
         }
     }
 
-    /// Returns warnings about probable mistakes in the config file.
-    pub(crate) fn warnings(&self) -> &[String] {
-        self.file.as_ref().map_or(&[], |file| &file.warnings)
+    /// Returns warnings about probable mistakes in the config file and on the command line.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let in_file = self.file.iter().flat_map(|file| file.warnings.clone());
+        in_file.chain(self.settings.warnings()).collect()
     }
 
     /// Adds the config file's path to `failure` if a value in that file caused it.

@@ -107,6 +107,8 @@ fn parse(
     given: &ArgMatches,
     command: &Command,
 ) -> Result<ConfigFile, String> {
+    // The parser keeps CR LF in multi-line strings, where a shell takes CR for part of a word.
+    let text = &text.replace("\r\n", "\n");
     let describe = |diagnostic: Diagnostic| diagnostic.describe(path, text);
     let root = DeTable::parse(text).map_err(|error| {
         let start = error.span().map_or(0, |span| span.start);
@@ -697,6 +699,15 @@ mod tests {
                     assert!(error.starts_with(char::is_numeric), "seed {seed}: {error}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn line_endings_do_not_change_a_handler() {
+        let text = "[[handler]]\nrun = \"\"\"\ncat >members.tsv\nprintf '\\r'\n\"\"\"\n";
+        let expected = [r#"--handler={"run":"cat >members.tsv\nprintf '\r'\n"}"#];
+        for text in [text, &text.replace('\n', "\r\n")] {
+            assert_eq!(read(text, &[]).expect("valid"), expected);
         }
     }
 }

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::{Map, Value};
 
+use crate::util::near_miss::{has_invisible, has_variable, second_tag};
+
 /// clap's IDs of the arguments that need special handling.
 pub(crate) const BIND_ADDR: &str = "bind_addr";
 pub(crate) const TAG: &str = "tag";
@@ -62,6 +64,21 @@ impl Settings {
         keys.into_iter().collect()
     }
 
+    /// Returns warnings about values that are taken literally, but were probably not meant so.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for Setting { key, values, .. } in &self.0 {
+            for value in values {
+                warnings.extend(match &**key {
+                    // A shell expands the variables in the command.
+                    HANDLER => handler_filters(value).and_then(|text| near_miss(key, &text)),
+                    _ => near_miss(key, value),
+                });
+            }
+        }
+        warnings
+    }
+
     /// Renders the settings and `tags` as an equivalent config file.
     pub(crate) fn to_toml(&self, tags: &BTreeMap<String, String>) -> String {
         let quoted = |text: &String| Value::from(text.as_str()).to_string();
@@ -95,6 +112,32 @@ impl Settings {
             false => lines + &format!("{TAG} = {}\n", inline_table(&tags)),
         }
     }
+}
+
+/// Returns the `where` of a handler table as text.
+fn handler_filters(handler: &str) -> Option<String> {
+    let table: Value = serde_json::from_str(handler).ok()?;
+    Some(table.get("where")?.to_string())
+}
+
+fn near_miss(key: &str, value: &str) -> Option<String> {
+    let tag_value = value.split_once('=').filter(|_| key == TAG);
+    let problem = if has_variable(value) {
+        let default = match key {
+            "name" => ", or set FOCA_DEFAULT_NAME",
+            _ => "",
+        };
+        format!(
+            "is taken literally, because the agent expands no variables: let a shell, systemd or \
+             Kubernetes expand it in --{key} on the command line{default}"
+        )
+    } else if has_invisible(value) {
+        "has an invisible character: type it again".to_owned()
+    } else {
+        let second = second_tag(tag_value?.1.trim())?;
+        format!("is one tag: if {second:?} is another, give it separately")
+    };
+    Some(format!("{key} {value:?} {problem}"))
 }
 
 /// Returns the config key of a command-line option.

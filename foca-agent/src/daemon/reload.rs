@@ -126,7 +126,7 @@ impl Reloader {
         match read.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(options) => {
                 for warning in options.warnings() {
-                    log.warn(warning.clone());
+                    log.warn(warning);
                 }
                 self.options = *options;
             }

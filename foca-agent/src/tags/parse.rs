@@ -10,6 +10,7 @@ use tracing::warn;
 
 use crate::Failure;
 use crate::util::member_names::parse_name;
+use crate::util::near_miss::{has_invisible, has_variable, second_tag};
 use crate::util::text_file;
 
 /// The tags that an agent publishes as its metadata. An application can read them by using the same
@@ -24,7 +25,7 @@ const TAGS_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
 /// Maximum number of bytes that the two length prefixes of a tag, for its key and its value, take
 /// when encoded.
-const LENGTHS_BYTES: usize = 6;
+pub(crate) const LENGTHS_BYTES: usize = 6;
 
 /// Parses `KEY=VALUE`.
 pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
@@ -118,7 +119,7 @@ fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, Strin
     };
     let value = right.trim();
     let quoted = unquote(value);
-    let is_quoted = quoted.is_some();
+    let quote = value.chars().next().filter(|_| quoted.is_some());
     let value = match (quoted, comment_start(right)) {
         (Some(text), _) => text,
         (None, None) => value.to_owned(),
@@ -149,13 +150,38 @@ fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, Strin
             }
         }
     };
-    let is_tag = |word: &str| word.find('=').is_some_and(|offset| offset > 0);
-    if !is_quoted && let Some(word) = value.split_whitespace().skip(1).find(|word| is_tag(word)) {
-        warn(format!(
-            "{word:?} is read as part of {key}: put each tag on its own line, or quote the value"
-        ));
+    let tag = validate(key, &value).map_err(|problem| format!("{line:?} {problem}"))?;
+    if let Some(warning) = near_miss(key, &value, quote) {
+        warn(warning);
     }
-    validate(key, &value).map_err(|problem| format!("{line:?} {problem}"))
+    Ok(tag)
+}
+
+/// Returns a warning if a tag looks like the syntax of another file format. `quote` is the character
+/// that its value was quoted with.
+fn near_miss(key: &str, value: &str, quote: Option<char>) -> Option<String> {
+    let is_word = key.starts_with(|char: char| char.is_alphanumeric() || char == '_')
+        && !key.contains(char::is_whitespace);
+    Some(if has_invisible(key) || has_invisible(value) {
+        format!("{key:?} or its value {value:?} has an invisible character: type it again")
+    } else if !is_word {
+        format!("{key:?} is read as a key: write KEY=VALUE, or start a comment with #")
+    } else if quote != Some('\'') && has_variable(value) {
+        format!(
+            "{value:?} is taken literally, because the agent expands no variables: let a shell \
+             expand it in --tag, or put it in single quotes to keep it"
+        )
+    } else if quote.is_some() {
+        return None;
+    } else if let Some(word) = second_tag(value) {
+        format!(
+            "{word:?} is read as part of {key}: put each tag on its own line, or quote the value"
+        )
+    } else if value.starts_with(['"', '\'', '“', '„', '‘']) || value.ends_with([',', ';']) {
+        format!("{value:?} is read with its punctuation: remove that, or quote the whole value")
+    } else {
+        return None;
+    })
 }
 
 /// Returns the offset of the first `#` that follows whitespace.
@@ -360,5 +386,29 @@ mod tests {
                 assert!(error.starts_with("line "), "seed {seed}: {error}");
             }
         }
+    }
+
+    #[test]
+    fn syntax_of_other_formats_causes_a_warning() {
+        for (line, expected) in [
+            ("; zone=a", "is read as a key"),
+            ("//zone=a", "is read as a key"),
+            ("declare -x role=\"db\"", "is read as a key"),
+            ("\"role\"=\"db\"", "is read as a key"),
+            ("role=\"db\",", "with its punctuation"),
+            ("role=“db”", "with its punctuation"),
+            ("role=db;", "with its punctuation"),
+            ("role=db,zone=a", "on its own line"),
+            ("role=db;zone=a", "on its own line"),
+            ("zone=${ZONE}", "expands no variables"),
+            ("zone=\"$ZONE\"", "expands no variables"),
+            ("zone=a\u{200b}", "invisible character"),
+        ] {
+            let mut warnings = String::new();
+            parse_file(line, |warning| warnings += &warning).expect(line);
+            assert!(warnings.contains(expected), "{line}: {warnings}");
+        }
+        let clean = "ports=80,443\ndn=\"cn=a,dc=b\"\nshell='$HOME'\nprice=$5\nk8s.io/größe=3.5\"";
+        parse_file(clean, |warning| panic!("{warning}")).expect("valid");
     }
 }

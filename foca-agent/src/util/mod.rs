@@ -2,6 +2,7 @@
 
 pub(crate) mod member_names;
 pub(crate) mod mutex;
+pub(crate) mod near_miss;
 pub(crate) mod stdout;
 #[cfg(test)]
 pub(crate) mod test_input;

@@ -162,3 +162,39 @@ fn bad_address_names_the_file_and_the_key() {
         );
     }
 }
+
+#[test]
+fn values_that_are_taken_literally_cause_warnings() {
+    let config = directory("literal-values").join("agent.toml");
+    let warnings = |text: &str| {
+        fs::write(&config, text).expect("a file");
+        let mut check = command(&["run", "127.0.0.1:0", "--check", "--config"]);
+        check.arg(&config);
+        let output = run_to_completion(TIMEOUT, check);
+        assert!(output.status.success(), "{text}: {output:?}");
+        String::from_utf8(output.stderr).expect("UTF-8")
+    };
+    let handler = "[[handler]]\non = 'members'\nrun = 'echo ${HOME}'\n";
+    assert_eq!(warnings(&format!("tag.ports = '80,443'\n{handler}")), "");
+    for (text, expected) in [
+        ("name = '${HOSTNAME}'", "or set FOCA_DEFAULT_NAME"),
+        ("name = '$(POD_NAME)'", "in --name on the command line"),
+        ("name = '%H'", "expands no variables"),
+        ("cluster = '{{ cluster }}'", "in --cluster on the"),
+        ("tag.zone = '$ZONE'", "in --tag on the"),
+        (
+            &format!("{handler}where = 'zone=${{ZONE}}'"),
+            "in --handler",
+        ),
+        (
+            "announce = '127.0.0.2\u{a0}'",
+            r#"\u{a0}" has an invisible"#,
+        ),
+        ("announce = '127.0.0.2\u{200b}'", "invisible character"),
+        ("cluster = 'prod\u{a0}'", "invisible character"),
+        ("tag = 'role=db,zone=a'", "is one tag"),
+    ] {
+        let log = warnings(text);
+        assert!(log.contains(expected), "{text}: {log}");
+    }
+}
