@@ -14,6 +14,7 @@ pub(crate) static FILE_WRITES_DELAYED: Counter = Counter::new();
 pub(crate) static JOINS_REFUSED: Counter = Counter::new();
 pub(crate) static LOG_LINES_DROPPED: Counter = Counter::new();
 pub(crate) static SRV_TARGETS_SKIPPED: Counter = Counter::new();
+pub(crate) static STATE_TAGS_OMITTED: Counter = Counter::new();
 
 /// Renders the counters and faults in the Prometheus text format.
 pub(crate) fn render() -> String {
@@ -32,12 +33,17 @@ pub(crate) fn render() -> String {
         (
             &LOG_LINES_DROPPED,
             "foca_log_lines_dropped_total",
-            "Log lines dropped because stderr was too slow.",
+            "Log lines dropped because stderr was too slow or failed.",
         ),
         (
             &SRV_TARGETS_SKIPPED,
             "foca_srv_targets_skipped_total",
             "SRV targets skipped because a lookup reached its limit on targets or time.",
+        ),
+        (
+            &STATE_TAGS_OMITTED,
+            "foca_state_tags_omitted_total",
+            "Times that the state file omitted the tags of an active peer because of their size.",
         ),
     ] {
         writer.describe(name, MetricKind::Counter, help);

@@ -92,7 +92,8 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
         let view = handle.view();
         // Other members may have departed at that address before.
         let is_listed = view.gone().any(|member| member.id == id);
-        removed.extend(view.roster().filter(|member| {
+        let members = view.roster().chain(handle.expected_members());
+        removed.extend(members.filter(|member| {
             member.id.socket_addr() == id.socket_addr()
                 && member.id.generation() <= id.generation()
                 && (member.id == id || !is_listed)

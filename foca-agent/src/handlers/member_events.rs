@@ -161,12 +161,13 @@ fn events(handler: &Handler, update: &Update, joined: &mut LastJoined) -> Vec<Me
 }
 
 fn membership_event(change: RosterChange) -> Option<MemberEvent> {
+    let is_new_failure = change.was_active() || change.member().is_missing();
     let (event, member) = match change.kind {
         ChangeKind::Joined | ChangeKind::Moved => ("member-join", change.after),
         ChangeKind::Left | ChangeKind::Unmatched if change.was_active() => {
             (LEAVE, change.after.or(change.before))
         }
-        ChangeKind::Failed if change.was_active() && !change.member().is_me => {
+        ChangeKind::Failed if is_new_failure && !change.member().is_me => {
             ("member-failed", change.after)
         }
         ChangeKind::Forgotten if !change.member().is_me => ("member-reap", change.before),
@@ -195,6 +196,7 @@ mod tests {
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
 
     use super::*;
+    use crate::daemon::node::started;
     use crate::handlers::metrics::metrics;
     use crate::handlers::spec::parse_handler;
 
@@ -235,5 +237,29 @@ mod tests {
         );
         assert!(Instant::now() >= earliest);
         assert_eq!(delayed(), Some(1));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn missing_member_fails_but_a_remembered_one_does_not() {
+        let node = started(|config| config.retain_departed(Duration::from_secs(600)));
+        let id = |port| NodeId::new(([127, 0, 0, 9], port).into(), 1);
+        let mut updates = node.watch();
+        updates.next().await.unwrap();
+        node.remember(&id(1), std::time::SystemTime::now(), [("name", "db2")]);
+        node.expect_members([(id(2), [("name", "db3"), ("role", "db")])]);
+        tokio::time::sleep(Duration::from_secs(61)).await;
+
+        let update = updates.try_next().unwrap();
+        let handler = parse_handler("member-failed=true").unwrap();
+        let events = events(&handler, &update, &mut LastJoined::default());
+        let lines = Vec::from_iter(events.iter().map(|(event, member)| (*event, line(member))));
+        let expected = "db3\t127.0.0.9\tdb\trole=db\n".to_owned();
+        assert_eq!(lines, [("member-failed", expected)]);
+        let changes = update.roster_changes(|_| true);
+        let history = changes
+            .iter()
+            .flat_map(|change| foca_http::EventSink::History.events(change));
+        let history = Vec::from_iter(history.map(|(event, member)| (event, member.name())));
+        assert_eq!(history, [("down", "db3")]);
     }
 }

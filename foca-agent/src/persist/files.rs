@@ -6,9 +6,11 @@ use std::time::Duration;
 use std::{fs, io};
 
 use foca_runtime_tokio::{Handle, NodeId, View};
+use tokio::time::sleep;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
+use crate::daemon::tasks::spawn;
 use crate::persist::atomic_file::AtomicFile;
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
@@ -87,6 +89,9 @@ impl Files {
                 State::capture(&handle, owner, layers.overrides, &mut self.pending_peers).to_json()
             })
         });
+        if let Some(state) = &state {
+            spawn(save_after_wait(state.clone(), handle.clone()));
+        }
         tags.state.clone_from(&state);
         let writers = [members, json, state].into_iter().flatten();
         writers
@@ -109,6 +114,16 @@ impl Files {
         }
         Ok(())
     }
+}
+
+/// Saves the state once no member is expected, because the wait can end without a change of the
+/// view.
+async fn save_after_wait(state: Writer, handle: Handle) {
+    while !handle.expected_members().is_empty() {
+        sleep(state::INTERVAL).await;
+    }
+    // The error is logged, and the writer's task retries.
+    let _ = state.flush().await;
 }
 
 /// Formats the addresses of all active members, one per line, in numeric order with IPv4 first.

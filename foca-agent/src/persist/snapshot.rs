@@ -2,21 +2,26 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use foca_runtime_tokio::{Handle, MemberView, NodeId, State as MemberState};
+use foca_runtime_tokio::{Handle, MemberView, NodeId, State as MemberState, View};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::args::RETENTION_DEFAULT;
-use crate::tags::parse::{NAME, Tags};
+use crate::metrics::STATE_TAGS_OMITTED;
+use crate::tags::parse::{LENGTHS_BYTES, NAME, Tags};
 use crate::util::time::{UNIX_SECONDS_MAX, unix_seconds};
 
 /// Minimum interval between writes of the state file that are caused by membership changes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
 
-/// Maximum number of entries in each of the state file's two lists: peers to rejoin, and failed
-/// members.
+/// Maximum number of entries in each of the state file's lists.
 const MEMBERS_MAX: usize = 64;
+
+/// Maximum size of the saved tags of one active peer. It keeps the file within the size that every
+/// version reads.
+const ACTIVE_TAGS_BYTES_MAX: usize = 16 * 1_024;
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
@@ -25,6 +30,9 @@ pub(crate) struct State {
     members: Vec<SocketAddr>,
     /// The most recently failed members, so that alerts about them outlast a restart.
     down: Vec<Down>,
+    /// A sample of the active peers, which are reported if they are missing after a restart.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    active: Vec<Active>,
     /// Tag overrides set at runtime.
     pub(crate) tags: Tags,
     /// The agent that wrote the file. Earlier versions neither write nor read this field.
@@ -74,6 +82,13 @@ struct Down {
     tags: Tags,
 }
 
+#[derive(Debug, Deserialize, Serialize)]
+struct Active {
+    addr: SocketAddr,
+    generation: u64,
+    tags: Tags,
+}
+
 impl State {
     /// Makes `owner` the owner of a loaded state. If the state belonged to another agent, drops the
     /// saved peers and returns the previous owner. The tags are kept, so that a renamed host does
@@ -83,6 +98,7 @@ impl State {
         let keep = if other.is_some() { 0 } else { MEMBERS_MAX };
         self.members.truncate(keep);
         self.down.truncate(keep);
+        self.active.truncate(keep);
         self.owner = Some(owner);
         other
     }
@@ -107,6 +123,8 @@ impl State {
         tags: Tags,
         pending_peers: &mut Vec<SocketAddr>,
     ) -> Self {
+        // Read these first, so that one that reappears meanwhile is in the view.
+        let expected = handle.expected_members();
         let view = handle.view();
         let uptime = view.me().and_then(|me| me.since().elapsed().ok());
         if view.iter().any(|member| !member.is_me)
@@ -115,11 +133,10 @@ impl State {
             pending_peers.clear();
         }
         pending_peers.retain(|addr| view.roster().all(|member| member.id.socket_addr() != *addr));
-        // Sample the whole list, because neighbours may fail together.
-        let step = view.len().div_ceil(MEMBERS_MAX).max(1);
-        let active = view.iter().filter(|member| !member.is_me).step_by(step);
+        let peers = sample_peers(&view);
         let addr = |member: &MemberView| member.id.socket_addr();
-        let members = active.map(addr).chain(pending_peers.iter().copied());
+        let members = peers.iter().map(|member| addr(member));
+        let members = members.chain(pending_peers.iter().copied());
         // Fill up with departed members, which may be the first to return.
         let members = members.chain(view.gone().map(addr));
         let mut down: Vec<_> = view
@@ -129,6 +146,12 @@ impl State {
         down.sort_by_key(|member| std::cmp::Reverse(member.since()));
         Self {
             members: members.take(MEMBERS_MAX).collect(),
+            active: expected
+                .iter()
+                .chain(&peers)
+                .take(MEMBERS_MAX)
+                .map(|member| Active::from_member(member))
+                .collect(),
             down: down
                 .iter()
                 .take(MEMBERS_MAX)
@@ -151,11 +174,40 @@ impl State {
         seeds
     }
 
-    /// Adds the saved failed members to the roster of a newly started node.
+    /// Makes a newly started node expect the saved active members, and list the failed ones.
     pub(crate) fn restore(self, handle: &Handle) {
+        let active = self.active.into_iter();
+        handle.expect_members(
+            active.map(|peer| (NodeId::new(peer.addr, peer.generation), peer.tags)),
+        );
         for down in self.down {
             let id = NodeId::new(down.addr, down.generation);
             handle.remember(&id, down.since(), down.tags);
+        }
+    }
+}
+
+/// Returns up to [`MEMBERS_MAX`] active peers from all over the list, because neighbours may fail
+/// together.
+fn sample_peers(view: &View) -> Vec<Arc<MemberView>> {
+    let is_peer = |member: &Arc<MemberView>| member.state.is_active() && !member.is_me;
+    let peers = Vec::from_iter(view.roster().filter(is_peer));
+    let len = peers.len().min(MEMBERS_MAX);
+    Vec::from_iter((0..len).map(|index| Arc::clone(&peers[index * peers.len() / len])))
+}
+
+impl Active {
+    fn from_member(member: &MemberView) -> Self {
+        let mut tags = member.tags().clone();
+        let size = |(key, value): (&String, &String)| key.len() + value.len() + LENGTHS_BYTES;
+        if tags.iter().map(size).sum::<usize>() > ACTIVE_TAGS_BYTES_MAX {
+            tags.retain(|key, value| key == NAME && size((key, value)) <= ACTIVE_TAGS_BYTES_MAX);
+            STATE_TAGS_OMITTED.add(1);
+        }
+        Self {
+            addr: member.id.socket_addr(),
+            generation: member.id.generation(),
+            tags,
         }
     }
 }
@@ -182,7 +234,7 @@ impl Down {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::daemon::node::alone;
+    use crate::daemon::node::{alone, started};
 
     fn owner(cluster: Option<&str>, name: Option<&str>) -> Owner {
         Owner {
@@ -194,8 +246,10 @@ mod tests {
     fn state(since: &str) -> State {
         let down =
             format!(r#"{{"addr":"127.0.0.9:2","generation":1,"since":{since},"tags":{{}}}}"#);
-        let text =
-            format!(r#"{{"members":["127.0.0.9:1"],"down":[{down}],"tags":{{"drain":"x"}}}}"#);
+        let active = r#"{"addr":"127.0.0.9:1","generation":1,"tags":{"name":"db3","role":"db"}}"#;
+        let text = format!(
+            r#"{{"members":["127.0.0.9:1"],"down":[{down}],"active":[{active}],"tags":{{"drain":"x"}}}}"#
+        );
         serde_json::from_str(&text).unwrap()
     }
 
@@ -216,6 +270,7 @@ mod tests {
             assert_eq!(state.claim(first.clone()), None, "a file without an owner");
             assert_eq!(state.claim(next).is_none(), peers == 1);
             assert_eq!((state.members.len(), state.down.len()), (peers, peers));
+            assert_eq!(state.active.len(), peers);
             assert_eq!(state.tags["drain"], "x");
         }
     }
@@ -229,6 +284,43 @@ mod tests {
                     <= UNIX_EPOCH + Duration::from_secs_f64(UNIX_SECONDS_MAX)
             );
             state(since).restore(&handle);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn saved_peer_stays_saved_until_it_is_down() {
+        let handle = started(|config| config.retain_departed(RETENTION_DEFAULT));
+        state("1").restore(&handle);
+        let capture = || State::capture(&handle, Owner::default(), Tags::new(), &mut Vec::new());
+        tokio::time::sleep(Duration::from_secs(59)).await;
+        assert_eq!(capture().active[0].tags["name"], "db3");
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let state = capture();
+        assert_eq!((state.active.len(), state.down.len()), (0, 1));
+        assert_eq!(state.down[0].tags["role"], "db");
+    }
+
+    #[tokio::test]
+    async fn peer_with_large_tags_keeps_only_its_name() {
+        let handle = alone();
+        let large = "x".repeat(ACTIVE_TAGS_BYTES_MAX);
+        let tags = [("name", "db3"), ("large", &large)];
+        handle.set_tags(tags).unwrap();
+        let view = handle.wait_until(|view| view.me().is_some_and(|me| me.name() == "db3"));
+        let saved = Active::from_member(view.await.unwrap().me().unwrap());
+        assert_eq!(Vec::from_iter(saved.tags.values()), ["db3"]);
+        assert!(STATE_TAGS_OMITTED.get() > 0);
+    }
+
+    #[test]
+    fn sample_is_full_and_spans_the_list() {
+        for (size, expected) in [(0, 0), (64, 64), (65, 64), (1_000, 64)] {
+            let ids = (0..size).map(|port| NodeId::new(([10, 0, 0, 1], port).into(), 1));
+            let sample = sample_peers(&View::from_iter(ids));
+            let mut ports = Vec::from_iter(sample.iter().map(|peer| peer.id.socket_addr().port()));
+            ports.dedup();
+            assert_eq!(ports.len(), expected);
+            assert!(ports.last().is_none_or(|last| *last > size / 10 * 9));
         }
     }
 }

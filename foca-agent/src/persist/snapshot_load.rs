@@ -14,8 +14,9 @@ use crate::persist::snapshot::{Owner, State};
 use crate::tags::parse::{NAME, Tags, checked};
 use crate::util::text_file;
 
-/// Size limit of a state file. The largest valid file takes 25 MiB: this agent and each of 64
-/// failed members can have 64 KiB of tags, which JSON escaping makes up to six times larger.
+/// Size limit of a state file. The largest valid file takes 31 MiB: this agent and each of 64
+/// failed members can have 64 KiB of tags, and each of 64 active ones 16 KiB, which JSON escaping
+/// makes up to six times larger.
 const STATE_FILE_BYTES_MAX: u64 = 32 * 1_024 * 1_024;
 
 /// The top-level JSON keys that every version of the agent writes to the state file.

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::control::{TestCluster, cli};
+use crate::control::{TestCluster, cli, cli_output};
 use crate::harness::{TIMEOUT, command, directory, run_to_completion};
 
 #[test]
@@ -87,4 +87,31 @@ fn check_reports_what_run_would_and_changes_nothing() {
     );
     assert_eq!(fs::read_to_string(&path).expect("the file"), "{");
     assert_eq!(fs::read_dir(&directory).expect("a directory").count(), 1);
+}
+
+#[test]
+fn active_peer_stays_saved_across_restarts_until_it_is_forgotten() {
+    let cluster = TestCluster::new("expected");
+    let path = directory("expected-state").join("state");
+    let state = ["--state", path.to_str().expect("UTF-8")];
+    let (mut peer, _) = cluster.start("db3", &["--tag", "role=db"]);
+    let seed = ["-a", &peer.addr.to_string()];
+    let run = |extra_args: &[&str], line: &str| {
+        let (agent, socket) = cluster.start("db1", &[&state, extra_args].concat());
+        agent.wait_for_line(socket.to_str().expect("UTF-8"));
+        assert_eq!(cli_output(&socket, line).0, 0, "{line}");
+        agent.signal("TERM");
+        assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
+        serde_json::from_slice::<Value>(&fs::read(&path).expect("the file")).expect("JSON")
+    };
+    let saved = run(&seed, "wait db3 --timeout 20s");
+    let tags = json!({"name": "db3", "role": "db"});
+    assert_eq!(saved["active"][0]["tags"], tags);
+    peer.kill();
+    assert_eq!(run(&[], "info")["active"], saved["active"]);
+    let saved = run(&[], &format!("forget {}", peer.addr));
+    assert_eq!(
+        (&saved["active"], &saved["down"]),
+        (&Value::Null, &json!([]))
+    );
 }

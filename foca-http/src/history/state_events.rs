@@ -36,7 +36,9 @@ impl EventSink {
             (ChangeKind::Restarted, _) => vec![("restarted", member)],
             (ChangeKind::Moved, Some(before)) => vec![("replaced", before), ("up", member)],
             (ChangeKind::Replaced, _) => return vec![("replaced", member)],
-            (ChangeKind::Failed, _) if is_log || change.was_active() => vec![("down", member)],
+            (ChangeKind::Failed, _) if is_log || change.was_active() || member.is_missing() => {
+                vec![("down", member)]
+            }
             (ChangeKind::Left, _) if is_log || change.was_active() => vec![("left", member)],
             _ => return Vec::new(),
         };

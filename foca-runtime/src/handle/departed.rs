@@ -6,6 +6,7 @@ use std::time::SystemTime;
 use foca_core::{Broadcasts, Codec, State};
 
 use crate::metadata::tags::LocalMetadata;
+use crate::view::expected::Expected;
 use crate::view::treap;
 use crate::{Addressable, Handle, MemberView};
 
@@ -96,13 +97,7 @@ where
         since: SystemTime,
         tags: impl IntoIterator<Item = (K, V)>,
     ) -> bool {
-        let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
-        let own = LocalMetadata {
-            tags: tags.collect(),
-            ..LocalMetadata::default()
-        };
-        let value = own.to_value().map(Arc::<[u8]>::from);
-        let (Ok(value), None) = (value, self.view().get(gone.addr())) else {
+        let (Some(value), None) = (encode(tags), self.view().get(gone.addr())) else {
             return false;
         };
         let ago = since.elapsed().unwrap_or_default();
@@ -114,4 +109,54 @@ where
                 .is_some_and(|publisher| publisher.departed.add(now, member.with_since(since), ago))
         })
     }
+
+    /// Waits for the peers that were active before this node restarted, each with its tags. Call it
+    /// once, at startup.
+    ///
+    /// Those that do not reappear within a minute, by name or else by address, are listed in
+    /// [`View::gone`](crate::View::gone) as down and [missing](MemberView::is_missing), on this node
+    /// only. That reveals a failure that no peer watched, as in a power cut.
+    ///
+    /// No member is missing once this node meets a peer that kept running: one of `members`, or one
+    /// that started over a minute earlier, going by the generations of
+    /// [`NodeId::starting_now`](crate::NodeId::starting_now). Nor is a member that is
+    /// [forgotten](Self::forget), or that a peer knows to have departed.
+    pub fn expect_members<K: Into<String>, V: Into<String>>(
+        &self,
+        members: impl IntoIterator<Item = (I, impl IntoIterator<Item = (K, V)>)>,
+    ) {
+        // The iterator is application code, so run it outside the node lock.
+        let members = Vec::from_iter(members.into_iter().map(|(id, tags)| (id, encode(tags))));
+        self.shared().command(|state, now| {
+            let node = &state.engine.node;
+            let members = members.into_iter().map(|(id, value)| {
+                let member = MemberView::new(id, State::Alive, false);
+                Arc::new(member.with_meta(value.as_ref(), node.meta_decoder()))
+            });
+            let expected = Expected::new(now, node.identity(), members.collect());
+            state.engine.start_view().expect(expected);
+        });
+    }
+
+    /// Returns the members that this node still [expects](Self::expect_members). Save them with the
+    /// active ones, or another restart within the minute loses them.
+    #[must_use]
+    pub fn expected_members(&self) -> Vec<Arc<MemberView<I>>> {
+        let state = self.shared().lock();
+        let publisher = state.engine.publisher();
+        let expected = publisher.and_then(|publisher| publisher.departed.expected.as_ref());
+        expected.map_or_else(Vec::new, |expected| expected.members.clone())
+    }
+}
+
+/// Encodes tags as a member's metadata. Returns `None` if they are too large.
+fn encode<K: Into<String>, V: Into<String>>(
+    tags: impl IntoIterator<Item = (K, V)>,
+) -> Option<Arc<[u8]>> {
+    let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
+    let own = LocalMetadata {
+        tags: tags.collect(),
+        ..LocalMetadata::default()
+    };
+    own.to_value().ok().map(Arc::from)
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use foca_core::{Identity, Instant, State};
 
 use crate::config::Retention;
+use crate::view::expected::Expected;
 use crate::view::names::Names;
 use crate::view::treap::{self, Tree};
 use crate::{GoneReason, MemberView};
@@ -36,6 +37,8 @@ pub(crate) struct Departed<I: Identity> {
     left: Queue<I>,
     meta_bytes: usize,
     pub(super) names: Names,
+    /// `None` if no peers were saved, or once this node has met one that kept running.
+    pub(crate) expected: Option<Box<Expected<I>>>,
     /// The identities that the application forgot within [`FORGET_WINDOW`], and when. At most
     /// [`GONE_MAX`].
     forgotten: VecDeque<(Instant, I)>,
@@ -54,6 +57,7 @@ impl<I: Identity> Departed<I> {
             left: VecDeque::new(),
             meta_bytes: 0,
             names: Names::default(),
+            expected: None,
             forgotten: VecDeque::new(),
             dropped: 0,
             names_forgotten: 0,
@@ -116,6 +120,7 @@ impl<I: Identity> Departed<I> {
         member: &MemberView<I>,
         before: Option<&MemberView<I>>,
     ) {
+        self.update_expected(member);
         if self.retention.failed.is_zero() && self.retention.left.is_zero() {
             return;
         }
@@ -138,6 +143,18 @@ impl<I: Identity> Departed<I> {
         }
         for moved in self.remove_if(has_name) {
             moved.set_gone_reason(GoneReason::Replaced);
+        }
+    }
+
+    /// Records that `member` is active. If it kept running, no saved peer counts as missing.
+    pub(crate) fn update_expected(&mut self, member: &MemberView<I>) {
+        let Some(expected) = &mut self.expected else {
+            return;
+        };
+        expected.on_identified(member);
+        if expected.is_witness(&member.id) {
+            self.expected = None;
+            self.remove_if(MemberView::is_missing);
         }
     }
 
@@ -174,10 +191,14 @@ impl<I: Identity> Departed<I> {
         self.names_forgotten += u64::from(is_full);
     }
 
+    /// Removes and returns the matching entries. Matching members are no longer expected either.
     pub(crate) fn remove_if(
         &mut self,
         is_removed: impl Fn(&MemberView<I>) -> bool,
     ) -> Vec<Arc<MemberView<I>>> {
+        if let Some(expected) = &mut self.expected {
+            expected.members.retain(|member| !is_removed(member));
+        }
         let mut removed = Vec::new();
         for queue in [&mut self.failed, &mut self.left] {
             queue.retain(|(_, member)| {
@@ -204,10 +225,11 @@ impl<I: Identity> Departed<I> {
         expired.iter().for_each(|(_, member)| self.unlist(member));
     }
 
-    /// Returns the time at which the next entry expires.
+    /// Returns the time at which the next entry expires, or the expected members are overdue.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let first = self.failed.front().into_iter().chain(self.left.front());
-        first.map(|(expiry, _)| *expiry).min()
+        let overdue = self.expected.as_deref().and_then(Expected::poll_timeout);
+        first.map(|(expiry, _)| *expiry).chain(overdue).min()
     }
 
     pub(crate) fn members(&self) -> Tree<I> {

@@ -52,6 +52,7 @@ pub struct MemberView<I = NodeId> {
     /// address, but its metadata has not arrived yet. The roster omits such an entry, because the
     /// member may only have restarted.
     pub(crate) is_provisional: bool,
+    is_missing: bool,
     /// The priority of this entry in the treap that stores a view. It is kept here rather than in
     /// the tree node, because it fits into this struct's padding.
     pub(crate) rank: u32,
@@ -76,6 +77,7 @@ impl<I> MemberView<I> {
             since: SystemTime::now(),
             meta: MetaState::Absent,
             is_provisional: false,
+            is_missing: false,
             rank: 0,
         }
     }
@@ -100,6 +102,7 @@ impl<I> MemberView<I> {
                 .cloned()
                 .map_or(MetaState::Absent, MetaState::Present),
             is_provisional: false,
+            is_missing: false,
             rank: 0,
         }
     }
@@ -115,6 +118,17 @@ impl<I> MemberView<I> {
         I: Clone + PartialEq,
     {
         self.successor(self.id.clone(), state, self.is_me)
+    }
+
+    /// Returns the entry of this saved member once it is overdue.
+    pub(crate) fn to_missing(&self) -> Self
+    where
+        I: Clone + PartialEq,
+    {
+        Self {
+            is_missing: true,
+            ..self.to_departed(State::Down)
+        }
     }
 
     /// Sets the raw metadata, keeping the decoded cache if the bytes are unchanged.
@@ -165,6 +179,13 @@ impl<I> MemberView<I> {
     #[must_use]
     pub const fn is_pending(&self) -> bool {
         matches!(self.meta, MetaState::Pending(_))
+    }
+
+    /// Returns whether the member is down because it was
+    /// [expected](crate::Handle::expect_members) and did not reappear. No earlier view listed it.
+    #[must_use]
+    pub const fn is_missing(&self) -> bool {
+        self.is_missing
     }
 
     /// Returns the typed metadata that the member set with

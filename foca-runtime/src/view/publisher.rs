@@ -11,6 +11,7 @@ use crate::node::Node;
 use crate::node::name_conflict::name_overlap_max;
 use crate::notify::{Wakers, Watched};
 use crate::view::departed::Departed;
+use crate::view::expected::Expected;
 use crate::view::pending_metadata::Pending;
 use crate::view::ring_cache::RingCache;
 use crate::view::treap;
@@ -240,6 +241,33 @@ impl<I: Addressable> Publisher<I> {
         self.view.remove(addr);
     }
 
+    /// Starts waiting for saved peers. Some may have reappeared already.
+    pub(crate) fn expect(&mut self, expected: Expected<I>) {
+        self.departed.expected = Some(Box::new(expected));
+        for member in self.view.iter().filter(|member| !member.is_pending()) {
+            self.departed.update_expected(member);
+        }
+    }
+
+    /// Lists the expected members that are overdue as down.
+    fn list_missing<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
+        let Some(expected) = &mut self.departed.expected else {
+            return;
+        };
+        for saved in expected.take_overdue(node.now()) {
+            let addr = saved.id.addr();
+            // A tombstone shows that a peer saw the departure, and the member may have been
+            // forgotten since.
+            let was_seen = node.member(addr).is_some_and(|known| {
+                !known.state.is_active() && known.id.generation() >= saved.id.generation()
+            });
+            if !was_seen && !self.pending.contains(addr) {
+                self.departed
+                    .add(node.now(), saved.to_missing(), Duration::ZERO);
+            }
+        }
+    }
+
     fn report(&mut self, change: impl FnOnce() -> MemberChange<I>) {
         if let Some(changes) = &mut self.changes {
             changes.push(change());
@@ -307,6 +335,7 @@ impl<I: Addressable> Publisher<I> {
         for addr in self.pending.expire(now, node) {
             self.update(node, &addr);
         }
+        self.list_missing(node);
         self.departed.handle_timeout(now);
         self.view.gone = self.departed.members();
         let is_published = |latest: &mut Latest<I>| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-use foca_runtime::{Change, GoneReason, State, Updates, View};
+use foca_runtime::{Change, Config, GoneReason, NodeId, State, Updates, View};
 
 use crate::sim::{Member, Net};
 
@@ -247,4 +247,114 @@ fn unobserved_departure_appears_in_the_next_view() {
     net.run(&mut [&mut first, &mut second], 5 * SECOND);
     let update = listener.try_next().expect("another view");
     assert_eq!((update.changes.len(), update.view.gone().count()), (0, 1));
+}
+
+/// The generations of the members before an outage, and of those that start an hour later.
+const BEFORE: u64 = 1_000_000;
+const AFTER: u64 = BEFORE + 3_600_000;
+
+fn start_named(net: &Net, n: u16, generation: u64, name: &str) -> Member {
+    net.start(n, generation, |config| {
+        let config = config.config(Config::lan()).retain_departed(RETENTION * 10);
+        config.seeds([0, 1].map(Net::addr)).tags([("name", name)])
+    })
+}
+
+/// Restarts member 0, which has saved the members 1 and 2 as `db1` and `db2`.
+fn restart_expecting(net: &Net) -> Member {
+    let member = start_named(net, 0, AFTER, "db0");
+    member.handle.expect_members([1, 2].map(|n| {
+        let tags = [("name", format!("db{n}")), ("role", "db".to_owned())];
+        (NodeId::new(Net::addr(n), BEFORE), tags)
+    }));
+    member
+}
+
+fn missing(member: &Member) -> Vec<String> {
+    let view = member.handle.view();
+    let missing = view.gone().filter(|member| member.is_missing());
+    missing.map(|member| member.name().to_owned()).collect()
+}
+
+#[test]
+fn saved_member_is_down_after_a_minute_until_it_returns() {
+    let net = Net::new();
+    let mut first = restart_expecting(&net);
+    let mut second = start_named(&net, 1, AFTER - 30_000, "db1");
+    net.run(&mut [&mut first, &mut second], 59 * SECOND);
+    assert_eq!(first.handle.view().gone().count(), 0);
+    assert_eq!(first.handle.expected_members().len(), 1);
+    net.run(&mut [&mut first, &mut second], 2 * SECOND);
+    assert_eq!(missing(&first), ["db2"]);
+    let view = first.handle.view();
+    let member = view.gone().next().expect("it is listed");
+    assert_eq!((member.state, member.tag("role")), (State::Down, "db"));
+    assert_eq!(first.handle.expected_members(), []);
+
+    net.run(&mut [&mut first, &mut second], 30 * SECOND);
+    assert_eq!(second.handle.member(Net::addr(2)), None, "no gossip");
+    let mut third = start_named(&net, 2, AFTER + 90_000, "db2");
+    net.run(&mut [&mut first, &mut second, &mut third], 10 * SECOND);
+    assert_eq!(first.handle.view().gone().count(), 0);
+}
+
+#[test]
+fn members_are_matched_by_name_and_not_by_address() {
+    let net = Net::new();
+    let mut first = restart_expecting(&net);
+    let mut moved = start_named(&net, 3, AFTER, "db1");
+    let mut other = start_named(&net, 2, AFTER, "web");
+    net.run(&mut [&mut first, &mut moved, &mut other], 70 * SECOND);
+    assert_eq!(missing(&first), ["db2"]);
+}
+
+#[test]
+fn no_member_is_missing_in_a_cluster_that_kept_running() {
+    // The peer is the saved process, or has replaced it in the meantime.
+    for generation in [BEFORE, AFTER - 61_000] {
+        let net = Net::new();
+        let mut peer = start_named(&net, 1, generation, "db1");
+        let mut first = restart_expecting(&net);
+        net.run(&mut [&mut first, &mut peer], 10 * SECOND);
+        assert_eq!(first.handle.expected_members(), []);
+        net.run(&mut [&mut first, &mut peer], 60 * SECOND);
+        assert_eq!(first.handle.view().gone().count(), 0);
+    }
+}
+
+#[test]
+fn isolated_node_takes_the_word_of_the_cluster_once_it_joins() {
+    let net = Net::new();
+    net.cut(&[0], &[1]);
+    let mut peer = start_named(&net, 1, BEFORE, "db1");
+    let mut first = restart_expecting(&net);
+    net.run(&mut [&mut first, &mut peer], 70 * SECOND);
+    assert_eq!(missing(&first), ["db1", "db2"]);
+    net.heal();
+    net.run(&mut [&mut first, &mut peer], 20 * SECOND);
+    assert_eq!(first.handle.view().gone().count(), 0);
+}
+
+#[test]
+fn member_that_a_new_peer_saw_leaving_is_not_missing() {
+    let net = Net::new();
+    let mut peer = start_named(&net, 1, AFTER - 20_000, "db1");
+    let mut leaver = start_named(&net, 2, BEFORE, "db2");
+    net.run(&mut [&mut peer, &mut leaver], 10 * SECOND);
+    leaver.handle.leave();
+    net.run(&mut [&mut peer, &mut leaver], 10 * SECOND);
+    drop(leaver);
+    let mut first = restart_expecting(&net);
+    net.run(&mut [&mut first, &mut peer], 70 * SECOND);
+    assert_eq!(first.handle.view().gone().count(), 0);
+}
+
+#[test]
+fn member_that_is_forgotten_during_the_wait_is_not_missing() {
+    let net = Net::new();
+    let mut first = restart_expecting(&net);
+    let id = NodeId::new(Net::addr(2), BEFORE);
+    first.handle.forget_member("db2", &id);
+    net.run(&mut [&mut first], 70 * SECOND);
+    assert_eq!(missing(&first), ["db1"]);
 }
