@@ -7,6 +7,7 @@ use std::io::{Write as _, stderr};
 use foca_runtime_tokio::text::{escape_json, sanitize, sanitize_lines};
 
 use crate::Failure;
+use crate::util::blocking::Blocking;
 use crate::util::stdout::put;
 
 pub(crate) fn print_text(text: &str) -> Result<(), Failure> {
@@ -19,7 +20,7 @@ pub(crate) fn print_json(json: &str) -> Result<(), Failure> {
 
 /// Prints a line to stderr. A closed stderr does not fail the command.
 pub(crate) fn note(message: impl Display) {
-    let _ = writeln!(stderr(), "{}", sanitize(&message.to_string()));
+    let _ = writeln!(Blocking(stderr()), "{}", sanitize(&message.to_string()));
 }
 
 pub(crate) fn warn(message: impl Display) {

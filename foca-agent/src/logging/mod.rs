@@ -22,6 +22,7 @@ use tracing_subscriber::{EnvFilter, Layer as _, fmt};
 use crate::cli::args::LogFormat;
 use crate::logging::queue::LogQueue;
 use crate::metrics::LOG_LINES_DROPPED;
+use crate::util::blocking::Blocking;
 use crate::util::time::{now, time_of_day};
 
 /// The log targets of this project.
@@ -171,7 +172,9 @@ impl Drop for Line {
 }
 
 fn write_to_stderr(line: &[u8]) {
-    let _ = io::stderr().write_all(line);
+    if Blocking(io::stderr()).write_all(line).is_err() {
+        LOG_LINES_DROPPED.add(1);
+    }
 }
 
 struct Output;

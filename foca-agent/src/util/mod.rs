@@ -1,5 +1,6 @@
 //! Formatting, parsing and file utilities.
 
+pub(crate) mod blocking;
 pub(crate) mod member_names;
 pub(crate) mod mutex;
 pub(crate) mod near_miss;
