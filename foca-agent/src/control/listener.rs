@@ -17,7 +17,7 @@ use crate::control::socket::Socket;
 use crate::faults::{RaisedFault, raise};
 
 /// Time without a new connection after which the listener checks that its socket file still exists.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A listener for the control socket. Open connections are unaffected when it recreates a deleted
 /// socket file.

@@ -20,13 +20,16 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use foca_http::{Limits, StatusService, serve};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::daemon::context::Context;
+use crate::faults::{RaisedFault, raise};
 use directory::Directory;
-use listener::Listener;
+use listener::{CHECK_INTERVAL, Listener};
 use pid_link::PidLink;
 use routes::Routes;
 use socket::Socket;
@@ -38,30 +41,46 @@ const DISABLED: &str = "none";
 /// Maximum number of connections to the control socket. Even with 16 queries and 16 event streams
 /// open, 32 connections remain for short requests.
 const CONNECTIONS_MAX: usize = 64;
-const BODY_BYTES_MAX: usize = 65_536;
+pub(crate) const BODY_BYTES_MAX: usize = 65_536;
 
-/// A control socket that is bound but not yet served.
-pub(crate) struct Control {
-    socket: Socket,
-    /// The default directory that holds the socket, or `None` if `--control` gave the path. The
-    /// agent recreates this directory if it disappears.
-    default_directory: Option<Directory>,
+/// A control socket that is not yet served.
+pub(crate) enum Control {
+    Bound {
+        socket: Socket,
+        /// The default directory that holds the socket, or `None` if `--control` gave the path. The
+        /// agent recreates this directory if it disappears.
+        default_directory: Option<Directory>,
+    },
+    /// No default directory is usable yet.
+    Missing {
+        bound: SocketAddr,
+        _fault: RaisedFault,
+    },
 }
 
 impl Control {
     /// Binds the control socket, or returns `None` if it is disabled.
     ///
     /// Failing to bind an explicit `--control` path is an error. Failing to bind the default path
-    /// only logs a warning and returns `None`.
+    /// is a fault until a retry succeeds.
     pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Option<Self>, Failure> {
         Ok(match &options.control {
             Some(path) if path.as_os_str() == DISABLED => None,
-            Some(path) => Some(Self {
+            Some(path) => Some(Self::Bound {
                 socket: Socket::bind(path).map_err(|error| control_error(path, error))?,
                 default_directory: None,
             }),
-            None => in_default_directory(|directory| Self::bind_in(directory, bound)),
+            None => Some(
+                Self::bind_default(bound).unwrap_or_else(|problem| Self::Missing {
+                    bound,
+                    _fault: report_missing(problem),
+                }),
+            ),
         })
+    }
+
+    fn bind_default(bound: SocketAddr) -> Result<Self, String> {
+        in_default_directory(|directory| Self::bind_in(directory, bound))
     }
 
     fn bind_in(directory: &Directory, bound: SocketAddr) -> io::Result<Self> {
@@ -70,7 +89,7 @@ impl Control {
         // Another agent may use the same port on a different IP address.
         let socket = bind(format!("agent-{}.sock", bound.port()))
             .or_else(|_| bind(format!("agent-{bound}.sock")))?;
-        Ok(Self {
+        Ok(Self::Bound {
             socket,
             default_directory: Some(directory.clone()),
         })
@@ -88,23 +107,47 @@ impl Control {
             }
             Some(_) => Ok(()),
             None => {
-                in_default_directory(Directory::check);
+                if let Err(problem) = in_default_directory(Directory::check) {
+                    warn!("{problem}");
+                }
                 Ok(())
             }
         }
     }
 
-    pub(crate) fn path(&self) -> &Path {
-        self.socket.path()
+    pub(crate) fn path(&self) -> Option<&Path> {
+        match self {
+            Self::Bound { socket, .. } => Some(socket.path()),
+            Self::Missing { .. } => None,
+        }
+    }
+
+    /// Returns the socket and its default directory, retrying while there is none.
+    async fn into_bound(mut self) -> (Socket, Option<Directory>) {
+        loop {
+            let bound = match self {
+                Self::Bound {
+                    socket,
+                    default_directory,
+                } => return (socket, default_directory),
+                Self::Missing { bound, .. } => bound,
+            };
+            sleep(CHECK_INTERVAL).await;
+            if let Ok(Ok(control)) = spawn_blocking(move || Self::bind_default(bound)).await {
+                self = control;
+            }
+        }
     }
 
     /// Serves requests until the future is dropped.
     pub(crate) async fn serve(self, service: StatusService, context: Context) {
-        let path = self.path().to_owned();
-        let listener = match Listener::new(self.socket, self.default_directory) {
+        let (socket, default_directory) = self.into_bound().await;
+        let path = socket.path().to_owned();
+        let listener = match Listener::new(socket, default_directory) {
             Ok(listener) => listener,
             Err(error) => {
-                return report_missing(format!("cannot serve the control socket: {error}"));
+                let _fault = report_missing(format!("cannot serve the control socket: {error}"));
+                return std::future::pending().await;
             }
         };
         let _link = PidLink::create(&path);
@@ -126,24 +169,23 @@ fn control_error(path: &Path, error: io::Error) -> Failure {
 }
 
 /// Calls `attempt` with each default socket directory in turn, and returns the first successful
-/// result. If all fail, logs a warning and returns `None`.
-fn in_default_directory<T>(attempt: impl Fn(&Directory) -> io::Result<T>) -> Option<T> {
+/// result. If all fail, returns a warning.
+fn in_default_directory<T>(attempt: impl Fn(&Directory) -> io::Result<T>) -> Result<T, String> {
     let mut problems = String::new();
     for directory in Directory::for_agent() {
         match attempt(&directory) {
-            Ok(value) => return Some(value),
+            Ok(value) => return Ok(value),
             Err(error) => problems += &format!("{}: {error}; ", directory.path().display()),
         }
     }
-    report_missing(format!(
+    Err(format!(
         "no control socket, so `foca-agent members` and similar will fail: {problems}set a socket \
          path with --control PATH"
-    ));
-    None
+    ))
 }
 
-/// Warns that the agent runs without a control socket. That fault lasts until it restarts.
-fn report_missing(message: String) {
+/// Warns that the agent runs without a control socket.
+fn report_missing(message: String) -> RaisedFault {
     warn!("{message}");
-    std::mem::forget(crate::faults::raise("control_socket", message));
+    raise("control_socket", message)
 }

@@ -48,11 +48,15 @@ impl Addresses {
         let with_seeds = |seeds: &[Seed]| inner.clone().seeds(seeds.iter().map(Seed::to_string));
         let local = with_seeds(&seeds).and_then(|all| all.bind_addr());
         let local = local.map_err(unusable)?;
-        seeds.retain(|seed| {
+        let is_local = |seed: &Seed| {
             seed.addr()
-                .is_none_or(|addr| !address::is_local(addr, local))
-        });
+                .is_some_and(|addr| address::is_local(addr, local))
+        };
+        // The node skips its advertised address, but counts it as a seed that needs no lookup.
+        let is_advertised = |seed: &Seed| options.identity.is_none() && seed.addr() == Some(local);
+        seeds.retain(|seed| is_advertised(seed) || !is_local(seed));
         let inner = with_seeds(&seeds).map_err(unusable)?;
+        seeds.retain(|seed| !is_local(seed));
         Ok(Self {
             inner: inner.resolver(move |seed| srv::resolve(seed, local)),
             local,

@@ -36,7 +36,7 @@ impl Listeners {
     /// Returns the path of the control socket, if there is one.
     #[cfg(unix)]
     pub(crate) fn control_path(&self) -> Option<&std::path::Path> {
-        self.control.as_ref().map(Control::path)
+        self.control.as_ref().and_then(Control::path)
     }
 
     /// Serves `public` on `--http`, which any host may reach, and `private` on the control socket.

@@ -8,6 +8,7 @@ use foca_runtime_tokio::Updates;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 
+use crate::faults::raise;
 use crate::handlers::runner::Runner;
 use crate::handlers::spec::{Handler, MEMBERS};
 use crate::util::member_names::few;
@@ -56,6 +57,7 @@ pub(crate) async fn run(runner: &Runner) {
     let mut updates = runner.handle.watch();
     let mut failures = 0;
     let mut has_warned = false;
+    let mut _fault = None;
     loop {
         // The view below already includes any pending update.
         let _ = updates.try_next();
@@ -66,6 +68,11 @@ pub(crate) async fn run(runner: &Runner) {
             true => 0,
             false => failures + 1,
         };
+        _fault = (failures > 0).then(|| {
+            let handler = &runner.handler;
+            let message = format!("handler {handler} failed or timed out, so its output is stale");
+            raise("members_handler", message)
+        });
         let changed = debounced_change(&runner.handler, &mut updates, DEBOUNCE_MAX);
         if let Ok(None) = timeout(backoff(failures), changed).await {
             return;

@@ -5,6 +5,9 @@ use std::net::UdpSocket;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use crate::addresses::{replace_etc, wait_for_text};
+use crate::control::{TestCluster, cli_output};
+use crate::faults::wait_for_faults;
 use crate::harness::{Agent, KillOnDrop, Lines, TIMEOUT, directory, wait_until};
 use crate::namespace::{bind_mount, is_isolated, run};
 
@@ -87,4 +90,37 @@ fn signal_stops_pid_1_during_a_lookup() {
                 .then_some(())
         });
     }
+}
+
+#[test]
+fn seeds_are_a_fault_only_while_no_configured_one_resolves() {
+    if !is_isolated("dns::seeds_are_a_fault_only_while_no_configured_one_resolves") {
+        return;
+    }
+    let directory = directory("unresolved-files");
+    let hosts = replace_etc(&directory, "hosts", "127.0.0.9 seed.test\n");
+    replace_etc(&directory, "resolv.conf", "nameserver 127.0.0.1\n");
+    let cluster = TestCluster::new("unresolved");
+    let start = |seeds: &str| {
+        let line = format!("--http 127.0.0.1:0 {seeds}");
+        let arguments = Vec::from_iter(line.split_whitespace());
+        cluster.start_at("a", "127.0.0.1:8000", &arguments)
+    };
+    let missing = "seed gone.test:7946 has no address";
+    for other in ["seed.test", "127.0.0.9", "127.0.0.1:8000"] {
+        let (agent, _) = start(&format!("-a gone.test -a {other}"));
+        wait_for_text(|| agent.log(), missing);
+        wait_for_faults(&agent, &[]);
+    }
+
+    let (agent, socket) = start("");
+    assert_eq!(cli_output(&socket, "join gone.test").0, 1);
+    wait_for_text(|| agent.log(), missing);
+    wait_for_faults(&agent, &[]);
+    drop(agent);
+
+    let (agent, _) = start("-a gone.test -a late.test");
+    wait_for_faults(&agent, &["seed_unresolved"]);
+    fs::write(&hosts, "127.0.0.9 late.test\n").expect("a file");
+    wait_for_faults(&agent, &[]);
 }

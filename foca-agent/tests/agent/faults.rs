@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::Path;
 
-use crate::control::{TestCluster, cli};
-use crate::harness::{Agent, TIMEOUT, directory, wait_until};
+use crate::control::{TestCluster, cli, cli_output};
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 use crate::http::get;
 
 /// Waits until the agent's metrics list exactly these faults.
-fn wait_for_faults(agent: &Agent, kinds: &[&str]) {
+pub(crate) fn wait_for_faults(agent: &Agent, kinds: &[&str]) {
     wait_until(TIMEOUT, &format!("the faults are {kinds:?}"), || {
         let metrics = get(agent, "/metrics");
         let found = metrics.lines().filter_map(|line| {
@@ -85,5 +85,51 @@ fn lost_control_socket_is_a_fault_until_it_is_restored() {
     });
     wait_for_faults(&agent, &["control_socket"]);
     fs::remove_dir(&socket).expect("an empty directory");
+    wait_for_faults(&agent, &[]);
+}
+
+#[test]
+fn members_handler_is_a_fault_until_it_succeeds() {
+    let cluster = TestCluster::new("handler-fault");
+    let fixed = directory("handler-fault-files").join("fixed");
+    let handlers = ["false", "sleep 60"].map(|failure| {
+        let run = format!("test -e '{}' || {failure}", fixed.display());
+        serde_json::json!({"on": "members", "run": run, "timeout": "2s"}).to_string()
+    });
+    let [fails, hangs] = handlers.each_ref().map(|handler| ["--handler", handler]);
+    let (agent, socket) = cluster.start("a", &[fails, hangs, ["--http", "127.0.0.1:0"]].concat());
+    wait_for_faults(&agent, &["members_handler"]);
+    wait_until(TIMEOUT, "info names both handlers", || {
+        (fault_lines(&socket).len() == 2).then_some(())
+    });
+    fs::write(&fixed, "").expect("a file");
+    // A change runs the handlers before their retry.
+    assert_eq!(cli_output(&socket, "tags zone=a").0, 0);
+    wait_for_faults(&agent, &[]);
+}
+
+#[test]
+fn pem_secret_is_a_fault_until_it_is_rotated_out() {
+    let cluster = TestCluster::new("pem-fault");
+    let path = directory("pem-fault-files").join("secret");
+    let pem = "-----BEGIN PRIVATE KEY-----\nnot a real private key\n-----END PRIVATE KEY-----\n";
+    let key = "1".repeat(64) + "\n";
+    fs::write(&path, pem).expect("a file");
+    let secret = ["--secret-file", path.to_str().expect("UTF-8")];
+    let check = command(&[&["run", "127.0.0.1:0", "--check"], &secret[..]].concat());
+    let check = run_to_completion(TIMEOUT, check);
+    let log = String::from_utf8_lossy(&check.stderr);
+    assert!(
+        check.status.success() && log.contains("is a PEM header"),
+        "{log}"
+    );
+
+    let (agent, socket) = cluster.start("a", &[secret, ["--http", "127.0.0.1:0"]].concat());
+    for step in [format!("{key}{pem}"), key] {
+        wait_for_faults(&agent, &["public_secret"]);
+        assert!(fault_lines(&socket)[0].contains("Change the secret"));
+        fs::write(&path, step).expect("a file");
+        assert_eq!(cli(&socket, "reload").0, 0);
+    }
     wait_for_faults(&agent, &[]);
 }

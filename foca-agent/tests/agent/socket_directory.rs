@@ -5,6 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use crate::faults::wait_for_faults;
 use crate::harness::{Agent, TIMEOUT, run_to_completion};
 use crate::namespace::{bind_mount, is_isolated, run};
 
@@ -94,7 +95,8 @@ fn directory_of_another_user_is_not_used() {
     let (code, log) = output(command(USER, "run 127.0.0.1:0 --check"));
     assert_eq!(code, Some(0), "{log}");
     assert!(log.contains("no control socket"), "{log}");
-    let agent = Agent::spawn(command(USER, "run 127.0.0.1:0"), "/tmp/a".into());
+    let start = command(USER, "run 127.0.0.1:0 --name late --http 127.0.0.1:0");
+    let agent = Agent::spawn(start, "/tmp/a".into());
     agent.wait_for_line("it belongs to user 0; set a socket path with --control PATH");
     assert!(agent.log().join("\n").contains("no control socket"));
 
@@ -107,4 +109,10 @@ fn directory_of_another_user_is_not_used() {
     let (code, members) = output(with_tmpdir("members"));
     assert_eq!(code, Some(0), "{members}");
     assert!(members.contains("own"), "{members}");
+
+    wait_for_faults(&agent, &["control_socket"]);
+    run("mv /tmp/foca-4242 /tmp/moved");
+    wait_for_faults(&agent, &[]);
+    let (code, members) = output(command(USER, "members"));
+    assert!(code == Some(0) && members.contains("late"), "{members}");
 }

@@ -87,6 +87,7 @@ impl EnvelopeConfig {
                 None => Plaintext::Refuse,
             },
             is_custom,
+            has_pem_header: self.secret.as_ref().is_some_and(Secret::has_pem_header),
             sealed: None,
         };
         if let Some(secret) = self.secret {

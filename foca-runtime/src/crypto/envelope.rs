@@ -18,6 +18,8 @@ pub(crate) struct Encryption {
     pub(crate) plaintext: Plaintext,
     /// Whether the application supplied its own datagram wrapper with `NodeConfig::envelope`.
     pub(crate) is_custom: bool,
+    /// Whether one of the keys comes from a PEM header.
+    pub(crate) has_pem_header: bool,
     pub(crate) sealed: Option<Arc<Mutex<SealedEnvelope>>>,
 }
 

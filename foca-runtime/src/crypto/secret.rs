@@ -12,7 +12,7 @@ use tracing::warn;
 use zeroize::Zeroizing;
 
 use crate::crypto::error::{PASSPHRASE_CHARS_MIN, SecretError};
-use crate::crypto::validate::{detect_mistake, has_wrapped_key};
+use crate::crypto::validate::{detect_mistake, has_wrapped_key, is_pem_header};
 
 /// Maximum size of a secret file, in bytes.
 pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
@@ -21,6 +21,11 @@ pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
 /// that OWASP recommends.
 const ARGON2_KIB: u32 = 19 * 1_024;
 const ARGON2_PASSES: u32 = 2;
+
+/// The end of the warning and of the fault about a PEM file.
+pub(crate) const PEM_REMEDY: &str = "a PEM header, and each line is a secret of its own, so anyone \
+    can join the cluster: rotate to a generated key with the steps under \"Change the secret\" in \
+    docs/SECURITY.md";
 
 /// The shared secret that encrypts and authenticates the datagrams of a cluster.
 ///
@@ -33,13 +38,16 @@ const ARGON2_PASSES: u32 = 2;
 /// like a damaged key, a path or a variable. Deriving a key from a passphrase takes up to 100 ms
 /// and 19 MiB of memory. An attacker who records datagrams can guess passphrases offline.
 ///
-/// A passphrase next to a key logs a warning, because it may be a title without its `#`.
+/// A passphrase among several entries logs a warning, because it may be a title without its `#`.
+/// A PEM header is also a lasting [fault](crate::Handle::faults).
 ///
 /// The secret is zeroized on drop, and `Debug` does not print it.
 pub struct Secret {
     text: Zeroizing<String>,
     /// The source file, for warnings.
     path: Option<PathBuf>,
+    /// Whether [`prepare`](Self::prepare) has replaced a PEM header with its key.
+    had_pem_header: bool,
 }
 
 impl Secret {
@@ -69,7 +77,11 @@ impl Secret {
     }
 
     const fn new(text: Zeroizing<String>) -> Self {
-        Self { text, path: None }
+        Self {
+            text,
+            path: None,
+            had_pem_header: false,
+        }
     }
 
     fn read_from(path: &Path) -> io::Result<Self> {
@@ -135,7 +147,10 @@ impl Secret {
             text.push_str(&Zeroizing::new(hex(key)));
             text.push('\n');
         }
-        Ok(Self::new(text))
+        Ok(Self {
+            had_pem_header: self.has_pem_header(),
+            ..Self::new(text)
+        })
     }
 
     fn master_keys(&self, cluster: ClusterTag) -> Result<Vec<MasterKey>, SecretError> {
@@ -149,7 +164,7 @@ impl Secret {
                 None => detect_mistake(line).map_or_else(|| derive_key(line, cluster), Err),
             })
             .collect::<Result<_, _>>()?;
-        for warning in self.title_warnings() {
+        for warning in self.warnings() {
             warn!("{warning}");
         }
         Ok(keys)
@@ -174,30 +189,40 @@ impl Secret {
             .take(KEYS_MAX + 1)
     }
 
-    /// Returns a warning for each passphrase in a secret that also has a key, because the
-    /// passphrase may be a comment line that lacks its `#`. The combination is still accepted,
-    /// because it also occurs during a rotation from a passphrase to a key.
-    fn title_warnings(&self) -> Vec<String> {
-        let is_key = |line| parse_hex_key(line).is_some();
-        if !self.entries().any(|(_, line)| is_key(line)) {
-            return Vec::new();
-        }
+    /// Returns whether one of the keys comes from a PEM header, so that anyone knows it.
+    pub(crate) fn has_pem_header(&self) -> bool {
+        self.had_pem_header || self.entries().any(|(_, line)| is_pem_header(line))
+    }
+
+    /// Returns a warning about a PEM header, or else for each passphrase among several entries,
+    /// because it may be a comment line that lacks its `#`. Such a secret is still accepted, because
+    /// it also occurs during a rotation.
+    fn warnings(&self) -> Vec<String> {
         let source = match &self.path {
             Some(path) => format!("the secret file {path:?}"),
             None => "the secret".to_owned(),
         };
+        if let Some((number, _)) = self.entries().find(|(_, line)| is_pem_header(line)) {
+            return vec![format!(
+                "INSECURE: line {number} of {source} is {PEM_REMEDY}"
+            )];
+        }
+        // A secret with too many entries is rejected anyway.
+        if !(2..=KEYS_MAX).contains(&self.entries().count()) {
+            return Vec::new();
+        }
         let passphrases = self
             .entries()
             .enumerate()
-            .filter(|(_, (_, line))| !is_key(line));
+            .filter(|(_, (_, line))| parse_hex_key(line).is_none());
         passphrases.map(|(index, (number, _))| {
             // Peers encrypt with the first entry, so dropping it at once would split the cluster.
             let rollout = match index {
-                0 => " (in a running cluster, first move it below the key on every member)",
+                0 => " (in a running cluster, first move it below the secret on every member)",
                 _ => "",
             };
             format!(
-                "INSECURE: line {number} of {source} is a passphrase beside a generated key, and \
+                "INSECURE: line {number} of {source} is a passphrase beside another secret, and \
                  anyone who guesses it can join the cluster. If it is a title or a note, start it \
                  with # to make it a comment{rollout}. If you are rotating secrets, finish the \
                  rotation"
@@ -409,8 +434,8 @@ mod tests {
     }
 
     #[test]
-    fn passphrase_beside_a_key_is_reported() {
-        let warnings = |text: String| Secret::from(text).title_warnings().concat();
+    fn passphrase_among_several_entries_is_reported() {
+        let warnings = |text: String| Secret::from(text).warnings().concat();
         let above = warnings(format!("\r\n{PASSPHRASE}\r\n{KEY}"));
         assert!(
             above.contains("line 2 of the secret is a passphrase"),
@@ -421,6 +446,30 @@ mod tests {
         let below = warnings(format!("{KEY}\n\n{PASSPHRASE}"));
         assert!(below.contains("line 3 ") && !below.contains("move it below"));
         assert_eq!(warnings(format!("# {PASSPHRASE}\n{KEY}")), "");
-        assert_eq!(warnings(format!("{PASSPHRASE}\n{PASSPHRASE}s")), "");
+        assert_eq!(warnings(format!("# Production\n{PASSPHRASE}")), "");
+        assert_eq!(warnings(format!("{KEY}\n{KEY}")), "");
+        let titled = warnings(format!("Production cluster\n{PASSPHRASE}"));
+        assert!(titled.contains("line 1 ") && titled.contains("line 2 "));
+    }
+
+    #[test]
+    fn pem_header_is_reported_and_stays_the_key() {
+        let header = "-----BEGIN PRIVATE KEY-----";
+        let pem = Secret::from(format!("{header}\r\n{PASSPHRASE}\r\n"));
+        let prepared = pem.prepare(ClusterTag::DEFAULT).expect("it is accepted");
+        assert!(prepared.has_pem_header());
+        assert_eq!(ids(prepared, "").unwrap()[..1], ids(header, "").unwrap());
+        for (text, is_reported) in [
+            (header.to_owned(), true),
+            (format!("{KEY}\n-----END CERTIFICATE-----"), true),
+            ("---- BEGIN SSH2 PUBLIC KEY ----".to_owned(), true),
+            (format!("# {header}\n{KEY}"), false),
+            (format!("{header} {PASSPHRASE} -----END KEY-----"), false),
+        ] {
+            let secret = Secret::from(text.as_str());
+            assert_eq!(secret.has_pem_header(), is_reported, "{text}");
+            let warnings = secret.warnings().concat();
+            assert_eq!(warnings.contains("Change the secret"), is_reported);
+        }
     }
 }

@@ -67,6 +67,15 @@ pub(crate) fn has_wrapped_key<'a>(lines: impl Iterator<Item = &'a str>) -> bool 
     false
 }
 
+/// Returns whether `line` is the first or last line of a PEM file, which is the same in all of them.
+pub(crate) fn is_pem_header(line: &str) -> bool {
+    let label = line.trim_matches(['-', ' ']);
+    // A whole file on one line has the key between its headers.
+    line.starts_with("----")
+        && (label.starts_with("BEGIN ") || label.starts_with("END "))
+        && !label.contains("--")
+}
+
 fn is_hex(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }

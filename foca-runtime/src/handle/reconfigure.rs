@@ -92,9 +92,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Fails, without changing anything, if the secret is invalid.
     pub fn set_secret(&self, secret: impl Into<Secret>) -> Result<(), SecretError> {
         let cluster = self.with_node(|node| node.encryption().cluster);
-        let keys = secret.into().keys(cluster)?;
+        let secret = secret.into();
+        let keys = secret.keys(cluster)?;
+        let has_pem_header = secret.has_pem_header();
         self.shared()
-            .command(|state, now| state.engine.node.set_keys(now, keys))
+            .command(|state, now| state.engine.node.set_keys(now, keys, has_pem_header))
     }
 
     /// Returns the keys of the [`secret`](crate::NodeConfig::secret) in order, each with the number

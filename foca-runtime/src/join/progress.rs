@@ -9,6 +9,7 @@ use foca_meta::Meta;
 
 use crate::join::metadata_wait::{META_WAIT, MetadataWait};
 use crate::join::readiness::list_seeds;
+use crate::join::seed::PORT_DEFAULT;
 
 /// Maximum time that a joining node waits for a peer with the same member list. After that, it can
 /// become ready without one.
@@ -275,8 +276,13 @@ impl JoinProgress {
                      use the members' own addresses as seeds, such as those of a headless service"
                 }
             };
+            let advice =
+                port_mismatch(&addr.to_string(), &seeds).filter(|_| kind == Cause::Unknown);
+            let advice = advice
+                .as_deref()
+                .unwrap_or("if this is the first member, all is well");
             tracing::warn!(
-                "no answer for {} s from {}: {explanation}; if this is the first member, all is well",
+                "no answer for {} s from {}: {explanation}; {advice}",
                 waited.as_secs(),
                 list_seeds(&seeds)
             );
@@ -340,4 +346,17 @@ impl JoinProgress {
             .flatten()
             .min()
     }
+}
+
+/// Returns advice if a seed has the default port and this node, at `own`, does not.
+fn port_mismatch(own: &str, seeds: &[String]) -> Option<String> {
+    let port_of = |addr: &str| addr.rsplit_once(':')?.1.parse::<u16>().ok();
+    let port = port_of(own).filter(|port| *port != PORT_DEFAULT)?;
+    let has_default = seeds.iter().any(|seed| port_of(seed) == Some(PORT_DEFAULT));
+    has_default.then(|| {
+        format!(
+            "this member uses port {port}, but a seed without a port means {PORT_DEFAULT}: if the \
+             seeds use {port} too, write them as HOST:{port}"
+        )
+    })
 }

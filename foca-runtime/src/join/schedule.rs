@@ -22,6 +22,8 @@ const INTERVAL_MIN: Duration = Duration::from_millis(1);
 pub(crate) struct SeedSchedule<A> {
     addrs: Vec<A>,
     names: BTreeMap<String, Name<A>>,
+    /// Whether the configuration has a seed that needs no lookup.
+    pub(crate) has_configured_addr: bool,
     /// Seeds that have not responded since the node started or rejoined.
     unresponsive: BTreeSet<A>,
     /// Seeds without a completed join handshake in either direction since the node started or
@@ -50,13 +52,18 @@ struct Name<A> {
     addrs: Vec<A>,
     /// Whether the most recent lookup found no usable address.
     is_missing: bool,
+    /// Whether the name is in the configuration, rather than added at run time.
+    is_configured: bool,
 }
 
 impl<A> Name<A> {
-    const UNKNOWN: Self = Self {
-        addrs: Vec::new(),
-        is_missing: false,
-    };
+    const fn new(is_configured: bool) -> Self {
+        Self {
+            addrs: Vec::new(),
+            is_missing: false,
+            is_configured,
+        }
+    }
 }
 
 impl<A: Clone + Ord> SeedSchedule<A> {
@@ -74,10 +81,11 @@ impl<A: Clone + Ord> SeedSchedule<A> {
             unconfirmed: addrs.iter().cloned().collect(),
             aliases: BTreeMap::new(),
             is_retrying: false,
+            has_configured_addr: !addrs.is_empty(),
             addrs,
             names: names
                 .into_iter()
-                .map(|name| (name, Name::UNKNOWN))
+                .map(|name| (name, Name::new(true)))
                 .collect(),
             is_lookup_due: false,
             cursor: 0,
@@ -105,7 +113,7 @@ impl<A: Clone + Ord> SeedSchedule<A> {
     /// Adds a seed host name if it is new, and marks its known addresses as not having responded
     /// yet.
     pub(crate) fn add_name(&mut self, name: String) {
-        let known = self.names.entry(name).or_insert(Name::UNKNOWN);
+        let known = self.names.entry(name).or_insert(Name::new(false));
         self.unresponsive.extend(known.addrs.iter().cloned());
     }
 
@@ -269,10 +277,14 @@ impl<A: Clone + Ord> SeedSchedule<A> {
         new
     }
 
-    /// Iterates over the names whose most recent lookup failed.
-    pub(crate) fn failing_names(&self) -> impl Iterator<Item = &str> {
-        let names = self.names.iter();
-        names.filter_map(|(name, state)| state.is_missing.then_some(name.as_str()))
+    /// Returns the configured seeds if the most recent lookup of each one failed, and otherwise
+    /// none.
+    pub(crate) fn failing_names(&self) -> Vec<String> {
+        let configured = self.names.iter().filter(|(_, known)| known.is_configured);
+        if self.has_configured_addr || configured.clone().any(|(_, known)| !known.is_missing) {
+            return Vec::new();
+        }
+        configured.map(|(name, _)| name.clone()).collect()
     }
 
     /// Records a failed lookup, keeping the name's previous addresses. Returns `true` for the first

@@ -3,14 +3,16 @@
 use foca_core::{Broadcasts, Codec};
 
 use crate::Addressable;
+use crate::crypto::secret::PEM_REMEDY;
+use crate::join::readiness::list_seeds;
 use crate::node::Node;
 
 /// A fault that lasts until its cause is removed. See [`Handle::faults`](crate::Handle::faults).
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Fault {
-    /// The label of the metric `foca_fault`: `address_lost`, `name_conflict` or `seed_unresolved`.
-    /// More may be added.
+    /// The label of the metric `foca_fault`: `address_lost`, `name_conflict`, `public_secret` or
+    /// `seed_unresolved`. More may be added.
     pub kind: &'static str,
     /// A description for operators.
     pub message: String,
@@ -35,11 +37,14 @@ pub(crate) fn faults<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
             format!("{} has the same name", peer.endpoint()),
         );
     }
-    let seeds = Vec::from_iter(node.joining.announcer.schedule.failing_names());
+    if node.encryption.has_pem_header {
+        add("public_secret", format!("the secret has {PEM_REMEDY}"));
+    }
+    let seeds = node.joining.announcer.schedule.failing_names();
     if !seeds.is_empty() {
         add(
             "seed_unresolved",
-            format!("no address for the seed {}", seeds.join(", ")),
+            format!("no address for the seed {}", list_seeds(&seeds)),
         );
     }
     faults

@@ -296,18 +296,21 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         secret: impl Into<Secret>,
     ) -> Result<(), SecretError> {
-        let keys = secret.into().keys(self.encryption.cluster)?;
-        self.set_keys(now, keys)
+        let secret = secret.into();
+        let keys = secret.keys(self.encryption.cluster)?;
+        self.set_keys(now, keys, secret.has_pem_header())
     }
 
     pub(crate) fn set_keys(
         &mut self,
         now: Instant,
         keys: Vec<SealingKey>,
+        has_pem_header: bool,
     ) -> Result<(), SecretError> {
         let sealed = self.encryption.seal_with(now, keys)?;
         self.foca.set_envelope(SharedEnvelope::new(&sealed))?;
         self.encryption.replace(sealed);
+        self.encryption.has_pem_header = has_pem_header;
         Ok(())
     }
 

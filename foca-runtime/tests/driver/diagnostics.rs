@@ -4,6 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::log::Log;
 use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -53,18 +54,20 @@ fn name_conflict_is_a_fault_while_it_lasts() {
 }
 
 #[test]
-fn unresolved_seed_is_a_fault_until_it_resolves() {
+fn unresolved_seeds_are_a_fault_until_one_resolves() {
     static RESOLVES: AtomicBool = AtomicBool::new(false);
     let net = Net::new();
     let mut seed = net.member(0);
     let mut member = net.member_with(1, |config| {
-        let resolve = |_: &str| match RESOLVES.load(Ordering::Relaxed) {
+        let resolve = |name: &str| match RESOLVES.load(Ordering::Relaxed) && name == "seed:7000" {
             true => Ok(vec![Net::addr(0)]),
             false => Err(io::ErrorKind::NotFound.into()),
         };
-        let config = config.seeds([Net::addr(0)]).seed_names(["seed:7000"]);
-        config.resolver(resolve)
+        config
+            .seed_names(["seed:7000", "gone:7000"])
+            .resolver(resolve)
     });
+    member.handle.add_seeds([Net::addr(0)]).expect("it runs");
     let series = "\nfoca_fault{kind=\"seed_unresolved\"} 1\n";
     for is_faulty in [true, false] {
         RESOLVES.store(!is_faulty, Ordering::Relaxed);
@@ -75,4 +78,26 @@ fn unresolved_seed_is_a_fault_until_it_resolves() {
             net.run(&mut [&mut seed, &mut member], SECOND);
         }
     }
+}
+
+#[test]
+fn pem_secret_is_a_warning_and_a_fault_until_it_is_replaced() {
+    let log = Log::begin();
+    let member = Net::new().member_with(0, |config| config.secret("-----BEGIN PRIVATE KEY-----"));
+    assert!(log.text().contains("is a PEM header"), "{}", log.text());
+    assert_eq!(member.handle.faults()[0].kind, "public_secret");
+    member.handle.set_secret([7; 32]).expect("a key");
+    assert_eq!(member.handle.faults(), []);
+}
+
+#[test]
+fn silent_seed_on_the_default_port_is_reported_with_the_own_port() {
+    let log = Log::begin();
+    let net = Net::new();
+    let seed = std::net::SocketAddr::from(([10, 0, 0, 2], 7946));
+    let mut member = net.member_with(1, |config| config.seeds([seed]));
+    net.run(&mut [&mut member], 15 * SECOND);
+    let text = log.text();
+    assert!(text.contains("write them as HOST:7001\n"), "{text}");
+    assert!(!text.contains("all is well"), "{text}");
 }
