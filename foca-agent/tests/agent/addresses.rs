@@ -489,3 +489,40 @@ fn duplicate_ipv6_address_is_not_advertised() {
     run("ip addr add fd00::6/128 dev eth0 nodad");
     chosen("-i eth0", "[fd00::6]:7946");
 }
+
+#[test]
+fn seed_whose_name_is_loopback_uses_its_default_route() {
+    if !is_isolated("addresses::seed_whose_name_is_loopback_uses_its_default_route") {
+        return;
+    }
+    let directory = directory("own-name");
+    replace_etc(&directory, "hosts", "127.0.1.1 self.test\n");
+    run(&interface("docker0", "172.17.0.1/16"));
+    run(&interface("eth0", "10.1.0.5/24"));
+    let line = "0.0.0.0 -a self.test";
+    wait_until(TIMEOUT, "both interfaces are up", || {
+        outcome(&format!("{line} --check"))
+            .1
+            .contains("ambiguous")
+            .then_some(())
+    });
+    run("ip route add default via 10.1.0.254");
+    assert_chosen(&directory, line, "0.0.0.0:7946", "10.1.0.5:7946");
+    assert_undetermined("0.0.0.0", "ambiguous");
+}
+
+#[test]
+fn interface_and_subnet_prefer_the_address_that_is_a_seed() {
+    if !is_isolated("addresses::interface_and_subnet_prefer_the_address_that_is_a_seed") {
+        return;
+    }
+    let directory = directory("interface-seed");
+    let chosen = |line, advertised| assert_chosen(&directory, line, "0.0.0.0:7946", advertised);
+    run(&interface("eth0", "10.1.0.1/24"));
+    run("ip addr add 10.1.0.2/24 dev eth0 && ip addr add 10.1.0.100/32 dev eth0");
+    chosen("-i eth0 -a 10.1.0.1", "10.1.0.1:7946");
+    chosen("-i eth0 -a 10.1.0.9 -a 10.1.0.2", "10.1.0.2:7946");
+    chosen("-i 10.0.0.0/8 -a 10.1.0.100 -a 10.1.0.2", "10.1.0.2:7946");
+    assert_undetermined("-i eth0 -a 10.1.0.9", "ambiguous");
+    assert_undetermined("-i eth0 -a 10.1.0.1 -a 10.1.0.2", "ambiguous");
+}

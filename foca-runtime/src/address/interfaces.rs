@@ -31,14 +31,24 @@ impl Selector {
     /// Returns the matching address in the IP family of `family`. Without one, IPv4 is preferred.
     ///
     /// Among several, it prefers `family` itself, because a socket bound to that address receives
-    /// on no other, and then the only [`stable`] one.
-    pub(super) fn select(&self, family: Option<IpAddr>) -> Result<IpAddr, AddressError> {
+    /// on no other, then one of the `seeds`, and then the only [`stable`] one.
+    pub(super) fn select(
+        &self,
+        family: Option<IpAddr>,
+        seeds: &[IpAddr],
+    ) -> Result<IpAddr, AddressError> {
         let outcome = self.select_from(list()?, family.map(|ip| ip.is_ipv4()));
         let Err(AddressError::Ambiguous(candidates)) = &outcome else {
             return outcome;
         };
         let mut ips = Vec::from_iter(candidates.iter().map(|addr| addr.ip));
         if let Some(ip) = family.filter(|ip| ips.contains(ip)) {
+            return Ok(ip);
+        }
+        // Peers that share the seed list expect this host at the address that the list names.
+        let mut listed = ips.clone();
+        listed.retain(|ip| seeds.contains(ip) && stable(*ip, HostAddrs::AvoidFloating) == *ip);
+        if let [ip] = listed[..] {
             return Ok(ip);
         }
         ips.retain(|ip| stable(*ip, HostAddrs::Avoid) == *ip);

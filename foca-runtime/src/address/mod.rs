@@ -85,9 +85,9 @@ impl Addresses {
     /// Sets the address that peers send to: `IP`, `IP:PORT`, an interface such as `eth0`, or a
     /// subnet such as `10.0.0.0/8`. The port defaults to the bound port.
     ///
-    /// An interface or subnet must match exactly one local address of the socket's IP family.
-    /// Without [`bind`](Self::bind), an interface uses the family of the first seed that is an IP
-    /// address, or else IPv4 if it has such an address.
+    /// An interface or subnet must match exactly one local address of the socket's IP family, or
+    /// one that is a seed. Without [`bind`](Self::bind), an interface uses the family of the first
+    /// seed that is an IP address, or else IPv4 if it has such an address.
     ///
     /// # Errors
     ///
@@ -179,13 +179,13 @@ impl Addresses {
             (None, Some(Advertise::Addr(addr))) => (addr.ip(), addr.port()),
             (None, Some(Advertise::Local(subnet @ Selector::Subnet { ip, .. }))) => {
                 match ip.is_loopback() {
-                    true => (subnet.select(Some(*ip))?, 0),
+                    true => (subnet.select(Some(*ip), &self.seed_ips())?, 0),
                     false => (*ip, 0),
                 }
             }
             (None, Some(Advertise::Local(selector))) => {
-                let seed = self.seeds.iter().find_map(Seed::addr);
-                (selector.select(seed.map(|seed| seed.ip()))?, 0)
+                let seeds = self.seed_ips();
+                (selector.select(seeds.first().copied(), &seeds)?, 0)
             }
         };
         // No other host can use a member on loopback, so its port stays closed to them.
@@ -206,7 +206,8 @@ impl Addresses {
         let named = match &self.advertise {
             Some(Advertise::Addr(addr)) => Some(*addr),
             Some(Advertise::Local(selector)) => {
-                Some(SocketAddr::new(selector.select(Some(bound.ip()))?, 0))
+                let ip = selector.select(Some(bound.ip()), &self.seed_ips())?;
+                Some(SocketAddr::new(ip, 0))
             }
             None => None,
         };
@@ -228,8 +229,9 @@ impl Addresses {
     /// For a wildcard without [`advertise`](Self::advertise), it is the source address of the
     /// routes to the seeds. While no seed resolves or has a route, this logs a warning and retries.
     /// Loopback seeds are skipped. If there are no others, the host must have exactly one address
-    /// besides loopback. Nothing is sent to the seeds. Stable addresses are preferred to temporary
-    /// IPv6 addresses, and to a floating seed address that this host holds.
+    /// besides loopback, or a default route if a seed is its own name. Nothing is sent to the seeds.
+    /// Stable addresses are preferred to temporary IPv6 addresses, and to a floating seed address
+    /// that this host holds.
     ///
     /// # Errors
     ///
@@ -252,6 +254,11 @@ impl Addresses {
             });
         }
         Ok(advertised)
+    }
+
+    fn seed_ips(&self) -> Vec<IpAddr> {
+        let addrs = self.seeds.iter().filter_map(Seed::addr);
+        addrs.map(|addr| addr.ip()).collect()
     }
 
     fn detection(&self, bound: SocketAddr) -> route::Detection {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::task::{Context, Poll};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -12,6 +12,7 @@ use crate::address::error::AddressError;
 use crate::address::interfaces::{self, HostAddrs, Selector, stable};
 use crate::io::advertised_addr::advertised;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, Lookup, Resolver, reachable};
+use crate::join::seed::PORT_DEFAULT;
 use crate::log_throttle::LOG_INTERVAL;
 use crate::notify::{Watch, Watched};
 
@@ -162,14 +163,20 @@ impl Detection {
                 Err(AddressError::Ambiguous(candidates))
             }
             (None, Some(error)) => Err(error),
-            (None, None) => self.select_without_seeds(),
+            (None, None) => match self.select_without_seeds() {
+                // This host is the seed, but its name does not tell at which address.
+                Err(error @ AddressError::Ambiguous(_)) if !self.names.is_empty() => {
+                    default_source(self.bound.ip()).ok_or(error)
+                }
+                outcome => outcome,
+            },
         }
     }
 
     /// Stays on the first interface while that has an address, even if its link is down. Otherwise
     /// a link flap would leave a container bridge as the only candidate.
     fn select_without_seeds(&self) -> Result<IpAddr, AddressError> {
-        let select = |selector: Selector| selector.select(Some(self.bound.ip()));
+        let select = |selector: Selector| selector.select(Some(self.bound.ip()), &[]);
         let first = self.first_interface.clone().map(Selector::Interface);
         match first.map(select) {
             None | Some(Err(AddressError::NoMatch { .. })) => select(Selector::External),
@@ -187,6 +194,17 @@ impl Detection {
             .all(|ip| ip == first)
             .then(|| stable(first, HostAddrs::Keep))
     }
+}
+
+/// Returns the source address of the default route.
+fn default_source(wildcard: IpAddr) -> Option<IpAddr> {
+    // Reserved for documentation, so only the default route should match.
+    let remote: IpAddr = match wildcard {
+        IpAddr::V4(_) => Ipv4Addr::new(203, 0, 113, 1).into(),
+        IpAddr::V6(_) => Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1).into(),
+    };
+    let source = source_ip(wildcard, (remote, PORT_DEFAULT).into()).ok()?;
+    Some(stable(source, HostAddrs::Keep))
 }
 
 /// Returns the source address of datagrams to `seed`. Connecting a UDP socket sends nothing.
