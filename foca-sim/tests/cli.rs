@@ -262,6 +262,13 @@ fn empty_scenario_file_is_rejected() {
 }
 
 #[test]
+fn oversized_scenario_file_is_rejected() {
+    let text = format!("nodes = 4\n#{}", " ".repeat(1 << 20));
+    let file = ScenarioFile::new("oversized", text.as_bytes());
+    assert_rejected(&["run", file.path()], "limited to 1 MiB");
+}
+
+#[test]
 fn scenario_file_encodings_give_the_same_run() {
     let text = "# Zwölf Sekunden\nnodes = 4\nwarm_up = '2s'\nduration = '12s'\n";
     let utf16 = |bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {

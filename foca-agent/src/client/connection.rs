@@ -5,11 +5,13 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use foca_http::HEAD_BYTES_MAX;
 use serde::de::DeserializeOwned;
 
 use crate::cli::client_args::ClientOptions;
 use crate::client::output::warn;
 use crate::client::schema::{ErrorResponse, Info, Member, MemberList};
+use crate::control::BODY_BYTES_MAX;
 use crate::control::directory::Directory;
 use crate::control::request::WARNING_HEADER;
 use crate::{Failure, control};
@@ -97,13 +99,14 @@ impl Agent {
         // The agent sends the response head at once. Only the body has to wait for peers.
         let head_timeout = self.read_timeout.min(READ_TIMEOUT);
         let io_failure = |error| unreachable(&self.path, explain_timeout(error, head_timeout));
+        let head = format!(
+            "{request} HTTP/1.0\r\nContent-Length: {}\r\n\r\n",
+            body.len()
+        );
+        check_length(&head, HEAD_BYTES_MAX)?;
+        check_length(body, BODY_BYTES_MAX)?;
         let mut stream = control::connect(&self.path, head_timeout).map_err(io_failure)?;
-        let length = body.len();
-        write!(
-            stream,
-            "{request} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}"
-        )
-        .map_err(io_failure)?;
+        write!(stream, "{head}{body}").map_err(io_failure)?;
         let mut reader = BufReader::new(TimeoutReader {
             stream,
             timeout: head_timeout,
@@ -167,6 +170,19 @@ impl Agent {
         let MemberList { members } = parse(&self.request_text(request, "")?)?;
         Ok(members)
     }
+}
+
+/// Fails if the agent would refuse this part of a request. It does that without reading the rest,
+/// so its reason may not arrive.
+fn check_length(part: &str, bytes_max: usize) -> Result<(), Failure> {
+    if part.len() <= bytes_max {
+        return Ok(());
+    }
+    Err(Failure::Running(format!(
+        "the filters or arguments are too long: the request takes {} bytes, and the limit is \
+         {bytes_max}",
+        part.len()
+    )))
 }
 
 /// A stream whose reads time out.

@@ -90,7 +90,8 @@ fn check_count(handle: &Handle, seeds: &[String]) -> Result<(), Problem> {
         return Ok(());
     }
     let message = format!(
-        "the agent has {} seeds, and accepts at most {SEEDS_MAX}; a restart removes added seeds",
+        "cannot add {added} seeds: the agent accepts at most {SEEDS_MAX}, and has {}; a restart \
+         removes added seeds",
         known.len()
     );
     JOINS_REFUSED.add(1);

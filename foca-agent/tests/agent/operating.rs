@@ -129,7 +129,20 @@ fn join_over_the_limit_is_counted() {
     let seeds = format!(" {}", silent.local_addr().expect("an address")).repeat(257);
     let (code, error) = cli(&socket, &format!("join{seeds}"));
     assert!(code == 1 && error.contains("at most 256"), "{error}");
+    assert!(error.contains("cannot add 257 seeds"), "{error}");
     assert!(get(&agent, "/metrics").contains(&refused(1)));
+}
+
+#[test]
+fn long_filter_is_refused_with_the_limit() {
+    let cluster = TestCluster::new("long-filter");
+    let (_agent, socket) = cluster.start("a", &[]);
+    assert_eq!(cli(&socket, "wait --timeout 20s").0, 0);
+    for (command, len, limit) in [("members", 9_000, 8_192), ("forget", 70_000, 65_536)] {
+        let (code, error) = cli(&socket, &format!("{command} role={}", "a".repeat(len)));
+        let reason = format!("the limit is {limit}\n");
+        assert!(code == 1 && error.ends_with(&reason), "{error}");
+    }
 }
 
 #[test]

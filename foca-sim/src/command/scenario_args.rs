@@ -1,5 +1,7 @@
 //! Arguments that select and override a scenario, and scenario file decoding.
 
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 
 use foca_sim::scenario::Scenario;
@@ -44,6 +46,9 @@ impl ScenarioArgs {
 /// The largest integer that TOML can represent.
 const SEED_MAX: u64 = i64::MAX as u64;
 
+/// Size limit of a scenario file.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
 fn read(name: &str) -> Result<Scenario, Failure> {
     let path = Path::new(name);
     let is_file = path.components().count() > 1
@@ -53,7 +58,13 @@ fn read(name: &str) -> Result<Scenario, Failure> {
     if !is_file {
         return Ok(Scenario::shipped(name)?);
     }
-    let bytes = std::fs::read(path).map_err(|error| format!("{name}: {error}"))?;
+    let mut bytes = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+        .map_err(|error| format!("{name}: {error}"))?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
+        return Err(format!("{name}: a scenario file is limited to 1 MiB").into());
+    }
     let text = decode(&bytes).map_err(|error| format!("{name}: {error}"))?;
     if text.lines().all(is_blank) {
         return Err(format!(
