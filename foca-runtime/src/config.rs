@@ -67,6 +67,8 @@ pub(crate) struct CommonConfig<I: Identity, C> {
     pub(crate) resolver: Resolver,
     /// Set by [`Addresses`](crate::Addresses), whose nodes run on this host's network.
     pub(crate) address_probe: Option<AddressProbe<I>>,
+    /// The route hints that are not configured seeds, although they may be in `seeds` too.
+    pub(crate) saved_seeds: Vec<SocketAddr>,
     pub(crate) seed_period: Duration,
     pub(crate) join_timeout: Duration,
     pub(crate) retention: Retention,
@@ -92,6 +94,7 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
             addr_of: None,
             resolver: Resolver::default(),
             address_probe: None,
+            saved_seeds: Vec::new(),
             seed_period: SEED_PERIOD_DEFAULT,
             join_timeout: JOIN_TIMEOUT_DEFAULT,
             retention: Retention::default(),
@@ -356,18 +359,14 @@ impl<I: Addressable, C> CommonConfig<I, C> {
     {
         let own = self.identity.endpoint();
         let seeds = self.seeds.iter().map(|addr| addr.to_endpoint());
-        let others = seeds
-            .filter(|seed| *seed != own)
-            .map(|seed| seed.to_string());
+        let others = seeds.filter_map(|seed| (seed != own).then(|| seed.to_string()));
         let others = others.chain(self.seed_names.iter().cloned()).collect();
         let saved = self.saved.iter().filter(|member| member.state.is_active());
         let saved = saved.map(|member| member.id.endpoint().to_string());
         let progress = JoinProgress::new(now, self.join_timeout, others, saved);
         // `placeholder` normalizes an address to the form that identities use.
-        let seeds = self
-            .seeds
-            .iter()
-            .map(|addr| I::placeholder(addr).addr().clone());
+        let normalize = |addr| I::placeholder(addr).addr().clone();
+        let seeds = self.seeds.iter().map(normalize);
         let names = std::mem::take(&mut self.seed_names);
         let schedule = SeedSchedule::new(now, seeds, names, self.seed_period, random);
         let announcer = Announcer::new(schedule, self.addr_of, progress.expects_peers());

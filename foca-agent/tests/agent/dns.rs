@@ -119,7 +119,9 @@ fn seeds_are_a_fault_only_while_no_configured_one_resolves() {
     wait_for_faults(&agent, &[]);
     drop(agent);
 
-    let (agent, _) = start("-a gone.test -a late.test");
+    std::env::set_current_dir(&directory).expect("this process runs only this test");
+    fs::write("state", r#"{"members":["127.0.0.8:7946"]}"#).expect("a file");
+    let (agent, _) = start("-a gone.test -a late.test --state state");
     wait_for_faults(&agent, &["seed_unresolved"]);
     fs::write(&hosts, "127.0.0.9 late.test\n").expect("a file");
     wait_for_faults(&agent, &[]);

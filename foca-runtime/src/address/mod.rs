@@ -313,6 +313,8 @@ impl Addresses {
             .join_through(self.seeds.clone())
             .seed_names(&self.seed_names)
             .resolver(move |name| resolver.resolve(name));
+        let is_saved = |hint: &SocketAddr| self.seeds.iter().all(|seed| seed.addr() != Some(*hint));
+        config.common.saved_seeds = self.route_hints.iter().copied().filter(is_saved).collect();
         let probe = move |id: &NodeId, seeds: Option<Vec<SocketAddr>>| {
             let detected = seeds.and_then(|seeds| self.detect_again(addr, seeds));
             let moved = detected.filter(|addr| *addr != id.socket_addr());
