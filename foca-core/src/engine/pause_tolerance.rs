@@ -4,6 +4,8 @@
 //! errors. So a suspicion that times out is extended, unless there is more evidence than silence.
 //! Nothing about this is on the wire: peers learn of that evidence from the resulting `Down`.
 
+use foca_base::micros;
+
 use crate::engine::outbox::SizeLimit;
 use crate::engine::state_machine::{Machine, Types};
 use crate::membership::suspicion::Tolerance;
@@ -28,12 +30,12 @@ impl<T: Types> Machine<T> {
                 // Suspects get little other traffic, so the first accuser pings once per period.
                 // Otherwise a process that is killed during its pause would cause no ICMP error.
                 let before_final = tolerance - final_interval * FINAL_PINGS;
-                let periods = before_final.as_micros() / period.as_micros();
+                let periods = micros(before_final) / micros(period);
                 let early_pings =
                     u32::from(is_local) * u32::from(u16::try_from(periods).unwrap_or(u16::MAX));
                 (
                     early_pings + FINAL_PINGS,
-                    before_final - period * early_pings,
+                    before_final.saturating_sub(period * early_pings),
                 )
             }
             Tolerance::Running { pings_left: 0 } | Tolerance::Waived => return false,

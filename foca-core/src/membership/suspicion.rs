@@ -6,8 +6,6 @@
 
 use core::time::Duration;
 
-use hashbrown::HashTable;
-
 use crate::membership::table::Slot;
 use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
@@ -48,10 +46,16 @@ impl Suspicion {
     }
 }
 
+#[cfg(not(foca_small))]
+type BySlot = hashbrown::HashTable<Suspicion>;
+/// A small build scans its few suspicions, to save the flash of a hash table.
+#[cfg(foca_small)]
+type BySlot = alloc::vec::Vec<Suspicion>;
+
 /// All open suspicions, keyed by slot.
 #[derive(Debug, Default)]
 pub(crate) struct Suspicions {
-    table: HashTable<Suspicion>,
+    table: BySlot,
     /// The tag that marks suspicions as raised by the local node.
     own: Accuser,
     /// Number of times that another member's confirmation shortened a suspicion timeout.
@@ -87,6 +91,9 @@ impl Suspicions {
             },
         };
         self.end(slot);
+        #[cfg(foca_small)]
+        self.table.push(suspicion);
+        #[cfg(not(foca_small))]
         self.table
             .insert_unique(hash(slot), suspicion, |entry| hash(entry.slot));
         now + time(config, suspicion, limits)
@@ -103,9 +110,7 @@ impl Suspicions {
     ) -> Option<Instant> {
         let accusers_max = config.decay()?.confirmations;
         let accuser = self.accuser(config, source);
-        let suspicion = self
-            .table
-            .find_mut(hash(slot), |entry| entry.slot == slot)?;
+        let suspicion = self.get_mut(slot)?;
         let is_known = accuser == Accuser::UNKNOWN || suspicion.accusers & accuser.mask() != 0;
         if is_known || suspicion.confirmations() >= accusers_max.into() {
             return None;
@@ -117,8 +122,9 @@ impl Suspicions {
         // The timeout is unchanged if this is the first known accuser, or if too few members could
         // confirm.
         let is_shorter = after < before;
+        let deadline = is_shorter.then(|| suspicion.since + after);
         self.confirmed += u64::from(is_shorter);
-        is_shorter.then(|| suspicion.since + after)
+        deadline
     }
 
     /// Returns whether the suspicion from `source` is tagged as raised by the local node.
@@ -167,7 +173,7 @@ impl Suspicions {
 
     /// Records how much of `pause_tolerance` the member in `slot` has used, if it is suspected.
     pub(crate) fn set_tolerance(&mut self, slot: Slot, tolerance: Tolerance) {
-        if let Some(suspicion) = self.table.find_mut(hash(slot), |entry| entry.slot == slot) {
+        if let Some(suspicion) = self.get_mut(slot) {
             suspicion.tolerance = tolerance;
         }
     }
@@ -179,10 +185,19 @@ impl Suspicions {
     fn get(&self, slot: Slot) -> Option<&Suspicion> {
         // Fast path: this runs for every update sent, and there are usually no suspects.
         if self.table.is_empty() {
-            None
-        } else {
-            self.table.find(hash(slot), |entry| entry.slot == slot)
+            return None;
         }
+        #[cfg(foca_small)]
+        return self.table.iter().find(|entry| entry.slot == slot);
+        #[cfg(not(foca_small))]
+        self.table.find(hash(slot), |entry| entry.slot == slot)
+    }
+
+    fn get_mut(&mut self, slot: Slot) -> Option<&mut Suspicion> {
+        #[cfg(foca_small)]
+        return self.table.iter_mut().find(|entry| entry.slot == slot);
+        #[cfg(not(foca_small))]
+        self.table.find_mut(hash(slot), |entry| entry.slot == slot)
     }
 
     /// Forgets which members raised each suspicion if the new configuration disables
@@ -200,20 +215,26 @@ impl Suspicions {
         if self.table.is_empty() {
             return;
         }
+        #[cfg(foca_small)]
+        if let Some(index) = self.table.iter().position(|entry| entry.slot == slot) {
+            self.table.swap_remove(index);
+        }
+        #[cfg(not(foca_small))]
         if let Ok(suspicion) = self
             .table
             .find_entry(hash(slot), |entry| entry.slot == slot)
         {
             suspicion.remove();
-            if self.table.is_empty() {
-                // Release the memory of a burst.
-                self.table = HashTable::new();
-            }
+        }
+        if self.table.is_empty() {
+            // Release the memory of a burst.
+            self.table = BySlot::new();
         }
     }
 }
 
 /// Hashes a member table slot. The hash is unkeyed, because attackers cannot choose slots.
+#[cfg(not(foca_small))]
 const fn hash(slot: Slot) -> u64 {
     (slot as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }

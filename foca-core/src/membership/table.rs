@@ -111,6 +111,7 @@ pub(crate) struct Table<I: Identity> {
     /// One-entry lookup cache, because each datagram looks up its sender several times.
     found: Cell<Slot>,
     records: Chunks<Entry<I>>,
+    /// Stays empty in a small build, which scans `records` to save the flash of a hash table.
     index: HashTable<Slot>,
     /// The address hasher, which is keyed to resist hash flooding.
     hasher: Keyed,
@@ -147,6 +148,9 @@ impl<I: Identity> Table<I> {
 
     /// Returns the slot of an address without caching it.
     pub(crate) fn find_once(&self, addr: &I::Addr) -> Option<Slot> {
+        if cfg!(foca_small) {
+            return (0..self.records.len() as Slot).find(|slot| self.holds(*slot, addr));
+        }
         // The caller reads the whole record, so load its cache lines in parallel.
         let holds = |slot: &Slot| {
             self.touch([*slot].into_iter());
@@ -160,7 +164,7 @@ impl<I: Identity> Table<I> {
     where
         I::Addr: 'a,
     {
-        if self.len() >= UNCACHED_MIN {
+        if !cfg!(foca_small) && self.len() >= UNCACHED_MIN {
             for addr in addrs {
                 black_box(self.find_once(addr));
             }
@@ -229,7 +233,6 @@ impl<I: Identity> Table<I> {
             self.find(member.id.addr()).is_none(),
             "one record per address"
         );
-        let hash = self.hash(member.id.addr());
         let active = member.state.is_active();
         let record = Record {
             member,
@@ -242,6 +245,15 @@ impl<I: Identity> Table<I> {
             unshared: None,
         };
         let slot = self.allocate(record);
+        if !cfg!(foca_small) {
+            self.add_to_index(slot);
+        }
+        self.enter(slot, active);
+        slot
+    }
+
+    fn add_to_index(&mut self, slot: Slot) {
+        let hash = self.hash(slot);
         if self.index.len() == self.index.capacity() {
             // The index is about to grow and rehash all addresses, so prefetch them.
             self.touch(0..self.records.len() as Slot);
@@ -253,15 +265,14 @@ impl<I: Identity> Table<I> {
                 Entry::Occupied(record) => hasher.hash_one(record.member.id.addr()),
                 Entry::Vacant(_) => 0,
             });
-        self.enter(slot, active);
-        slot
     }
 
     pub(crate) fn remove(&mut self, slot: Slot) -> Option<Member<I>> {
         let state = self.get(slot)?.member.state;
         self.exit(slot, state.is_active());
-        let hash = self.hash(self[slot].member.id.addr());
-        if let Ok(entry) = self.index.find_entry(hash, |other| *other == slot) {
+        if !cfg!(foca_small)
+            && let Ok(entry) = self.index.find_entry(self.hash(slot), |at| *at == slot)
+        {
             entry.remove();
         }
         let vacant = Entry::Vacant(core::mem::replace(&mut self.vacant, slot));
@@ -390,8 +401,8 @@ impl<I: Identity> Table<I> {
         self.positions[slot as usize] = position;
     }
 
-    fn hash(&self, addr: &I::Addr) -> u64 {
-        self.hasher.hash_one(addr)
+    fn hash(&self, slot: Slot) -> u64 {
+        self.hasher.hash_one(self[slot].member.id.addr())
     }
 
     fn record(&self, slot: Slot) -> &Record<I> {
