@@ -55,7 +55,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Setup<I, C, B> {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[must_use]
 pub struct Transmit<'a, A> {
-    /// The destination address.
+    /// The destination address. [`Foca::member`] may still have a dead generation for it.
     pub to: &'a A,
     /// The datagram's length in bytes, from the start of the buffer.
     pub len: usize,
@@ -305,8 +305,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
 
     /// Restores members that this node saved before a restart.
     ///
-    /// Restored records are not gossiped and do not revive members known to be down. Suspicion
-    /// timeouts restart.
+    /// Restored records are not gossiped, and do not revive a member that is down, even as a later
+    /// generation: pass live records to [`merge`](Self::merge). Suspicion timeouts restart.
     pub fn restore(&mut self, now: Instant, saved: impl IntoIterator<Item = Member<I>>) {
         let now = self.advance(now);
         self.machine.merge(now, saved, Source::Restored);

@@ -4,10 +4,13 @@ mod support;
 
 mod bincode;
 mod broadcasts;
+mod calls;
 mod detect;
+mod generations;
 mod indirect;
 mod join;
 mod long_run;
 mod migration;
+mod presets;
 mod refute;
 mod rejoin;

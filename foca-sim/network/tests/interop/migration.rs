@@ -18,7 +18,7 @@ use crate::support::cluster::{
 use crate::support::identity::{Id, addr, id};
 use crate::support::ours::ours;
 use crate::support::peer::Implementation;
-use crate::support::{millis, seconds};
+use crate::support::{migration_guide, millis, seconds};
 
 const MEMBERS: u8 = 8;
 const OURS: [Implementation; MEMBERS as usize] = [Implementation::Ours; MEMBERS as usize];
@@ -291,12 +291,11 @@ fn mixed_cluster_migrates() {
 /// Follows the guide from a cluster of the published crate alone.
 #[test]
 fn guide_migrates_a_published_cluster() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/MIGRATING.md");
-    let page = std::fs::read_to_string(page).expect("readable docs/MIGRATING.md");
-    let code = page
-        .split("```")
-        .find_map(|block| block.strip_prefix("rust\n"));
-    assert!(include_str!("migration.rs").contains(code.expect("an example")));
+    let page = migration_guide();
+    let blocks = Vec::from_iter(page.split("```").filter_map(|b| b.strip_prefix("rust\n")));
+    let [identity, configuration] = blocks.try_into().expect("two examples");
+    assert!(include_str!("generations.rs").contains(identity));
+    assert!(include_str!("migration.rs").contains(configuration));
     let steps = [AcceptBoth, SendNative, NativeRules, Complete];
     for (step, number) in steps.iter().zip(1..) {
         assert!(

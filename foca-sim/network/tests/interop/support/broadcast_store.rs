@@ -1,9 +1,10 @@
 //! A minimal custom broadcast handler that keeps the latest version of each key.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
+
+use foca_core::TopicVersion;
 
 /// The latest item for each key. An item is a key byte, a version byte and a payload.
 ///
@@ -42,12 +43,6 @@ pub struct Topic {
     version: u8,
 }
 
-impl PartialOrd for Topic {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        (self.key == other.key).then(|| self.version.cmp(&other.version))
-    }
-}
-
 /// Error for an item that is too short to contain a key and a version.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Malformed;
@@ -61,11 +56,14 @@ impl fmt::Display for Malformed {
 impl std::error::Error for Malformed {}
 
 impl<I> foca_core::Broadcasts<I> for BroadcastStore {
-    type Key = Topic;
+    type Key = TopicVersion<u8, u8>;
 
-    fn receive(&mut self, item: &[u8], _: Option<&I>) -> foca_core::Verdict<Topic> {
+    fn receive(&mut self, item: &[u8], _: Option<&I>) -> foca_core::Verdict<Self::Key> {
         match self.insert(item) {
-            Ok(Some(topic)) => foca_core::Verdict::Spread(topic),
+            Ok(Some(Topic { key, version })) => foca_core::Verdict::Spread(TopicVersion {
+                topic: key,
+                version,
+            }),
             Ok(None) => foca_core::Verdict::Known,
             Err(Malformed) => foca_core::Verdict::Malformed,
         }
@@ -86,7 +84,7 @@ macro_rules! published_broadcasts {
 
         impl $published::Invalidates for Topic {
             fn invalidates(&self, other: &Self) -> bool {
-                self >= other
+                self.key == other.key && self.version >= other.version
             }
         }
     )+};

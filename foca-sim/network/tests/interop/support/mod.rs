@@ -25,3 +25,19 @@ pub const fn millis(millis: u64) -> Duration {
 pub const fn at(seconds: u64) -> Instant {
     Instant::from_micros(seconds * 1_000_000)
 }
+
+/// Returns the text of `docs/MIGRATING.md`.
+pub fn migration_guide() -> String {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/MIGRATING.md");
+    std::fs::read_to_string(path).expect("readable docs/MIGRATING.md")
+}
+
+/// Returns the rows of the guide's table whose header starts with `header`.
+pub fn guide_table(header: &str) -> Vec<String> {
+    let guide = migration_guide();
+    let table = guide.lines().skip_while(|line| !line.starts_with(header));
+    let rows = table.skip(2).take_while(|line| line.starts_with('|'));
+    let rows = Vec::from_iter(rows.map(str::to_owned));
+    assert!(!rows.is_empty(), "no table starts with {header}");
+    rows
+}

@@ -47,7 +47,7 @@ where
     /// Runs `action` on the node, then drains its timers and notifications as the crate requires.
     ///
     /// Outbound datagrams stay in the runtime until `poll_transmit` is called.
-    fn act<R>(
+    pub fn act<R>(
         &mut self,
         now: Instant,
         action: impl FnOnce(
