@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: CC0-1.0
+//! Membership and the assignment of shards.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use foca_runtime_tokio::{Addresses, Handle, MemberView, View, join};
+use tonic::transport::Endpoint;
+
+use crate::Result;
+
+/// The number of shards.
+pub const SHARDS: u32 = 64;
+
+/// Joins the cluster, as a server if there is a gRPC port.
+pub async fn start(bind: &str, seeds: &[String], grpc_port: Option<u16>) -> Result<Handle> {
+    let addrs = Addresses::new().bind(bind)?.seeds(seeds)?;
+    let tags = grpc_port.map(|port| ("grpc", port.to_string()));
+    // A server that is declared down loses its shards, so wait longer for a silent one.
+    let pause = Duration::from_secs(5);
+    let (node, _driver) = join(addrs, |config| {
+        config.cluster("kv").tags(tags).pause_tolerance(pause)
+    })
+    .await?;
+    // A server that is alone creates all shards, which only the first one should do.
+    if node.ready().await?.len() == 1 && !seeds.is_empty() {
+        return Err(format!("no seed responded: {}", seeds.join(", ")).into());
+    }
+    Ok(node)
+}
+
+/// Returns the gRPC address of a server, or `None` for a client.
+pub fn grpc_addr(member: &MemberView) -> Option<SocketAddr> {
+    let port = member.tag("grpc").parse().ok()?;
+    Some(SocketAddr::new(member.id.socket_addr().ip(), port))
+}
+
+/// Returns whether a member is a server that is not drained.
+pub fn is_serving(member: &MemberView) -> bool {
+    grpc_addr(member).is_some() && member.tag("drain").is_empty()
+}
+
+/// Returns the connection settings for a server.
+pub fn endpoint(addr: SocketAddr) -> Endpoint {
+    let endpoint = Endpoint::from_shared(format!("http://{addr}")).expect("a valid URI");
+    endpoint.connect_timeout(Duration::from_secs(2))
+}
+
+/// Returns the shard of a key. The standard hasher would not do, because it may change with Rust.
+pub fn shard_of(key: &str) -> u32 {
+    let add = |hash: u32, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte));
+    key.bytes().fold(0, add) % SHARDS
+}
+
+/// Returns the server that should hold a shard.
+pub fn owner(view: &View, shard: u32) -> Option<MemberView> {
+    let ring = view.cached_ring("shards", is_serving);
+    ring.owners(shard.to_be_bytes(), 1).pop().cloned()
+}
+
+/// Describes the servers in a view. Members with equal lists agree on all owners.
+pub fn servers(view: &View) -> Vec<String> {
+    let servers = view.iter().filter(|member| grpc_addr(member).is_some());
+    let mut list = Vec::from_iter(servers.map(|m| format!("{} {}", m.id, m.tag("drain"))));
+    list.sort();
+    list
+}

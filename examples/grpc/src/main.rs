@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: CC0-1.0
+//! The `kv` program: a server, or a client that reads commands from standard input.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use foca_grpc_example::proto::kv_server::KvServer;
+use foca_grpc_example::server::Server;
+use foca_grpc_example::{Result, client, cluster};
+#[cfg(unix)]
+use tokio::signal::unix::{SignalKind, signal};
+#[cfg(windows)]
+use tokio::signal::windows::ctrl_close;
+use tokio::time::sleep;
+use tonic::transport::server::TcpIncoming;
+
+const USAGE: &str = "usage: kv server IP:PORT [SEED]... | kv client IP:PORT SEED...";
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+async fn run_server(bind: &str, seeds: &[String]) -> Result<()> {
+    let ip = bind.parse::<SocketAddr>().or(Err(USAGE))?.ip();
+    let incoming = TcpIncoming::bind((ip, 0).into())?.with_nodelay(Some(true));
+    let node = cluster::start(bind, seeds, Some(incoming.local_addr()?.port())).await?;
+    let server = Arc::new(Server::new(node.clone()));
+    let service = KvServer::from_arc(Arc::clone(&server));
+    let grpc = tonic::transport::Server::builder().serve_with_incoming(service, incoming);
+    #[cfg(unix)]
+    let mut terminated = signal(SignalKind::terminate())?;
+    #[cfg(windows)]
+    let mut terminated = ctrl_close()?;
+    println!("serving as {}", node.identity());
+
+    let drain = async {
+        tokio::select! {
+            _ = terminated.recv() => {}
+            result = tokio::signal::ctrl_c() => result?,
+        }
+        node.set_tag("drain", "true")?;
+        sleep(DRAIN_TIMEOUT).await;
+        Err("shards were not handed over in time".into())
+    };
+    let outcome = tokio::select! {
+        outcome = server.rebalance() => outcome,
+        outcome = drain => outcome,
+        outcome = grpc => outcome.map_err(Into::into),
+    };
+    node.leave_gracefully(LEAVE_TIMEOUT).await?;
+    outcome
+}
+
+async fn run_client(bind: &str, seeds: &[String]) -> Result<()> {
+    let node = cluster::start(bind, seeds, None).await?;
+    let channel = client::discover(&node);
+    // This blocks only the main thread, which runs no other task.
+    for line in io::stdin().lines().map_while(io::Result::ok) {
+        let mut parts = line.splitn(2, '=');
+        match client::execute(&channel, parts.next().unwrap_or(""), parts.next()).await {
+            Ok(reply) => println!("{}: {:?}", reply.holder, reply.value),
+            Err(status) => eprintln!("error: {}", status.message()),
+        }
+    }
+    Ok(node.leave_gracefully(LEAVE_TIMEOUT).await?)
+}
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    match &Vec::from_iter(std::env::args().skip(1))[..] {
+        [role, bind, seeds @ ..] if role == "server" => run_server(bind, seeds).await,
+        [role, bind, seeds @ ..] if role == "client" && !seeds.is_empty() => {
+            run_client(bind, seeds).await
+        }
+        _ => Err(USAGE.into()),
+    }
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: CC0-1.0
+//! The gRPC messages, and the service that `build.rs` generates.
+#![allow(missing_docs, unused_qualifications, reason = "partly generated")]
+
+use std::collections::BTreeMap;
+
+use prost::Message;
+
+include!(concat!(env!("OUT_DIR"), "/kv.Kv.rs"));
+
+pub type Empty = ();
+
+/// Reads a key, or writes it if there is a value.
+#[derive(Clone, Message)]
+pub struct Command {
+    #[prost(string, tag = "1")]
+    pub key: String,
+    #[prost(string, optional, tag = "2")]
+    pub value: Option<String>,
+    #[prost(bool, tag = "3")]
+    pub is_forwarded: bool,
+}
+
+/// The key's value after a command, and the identity of the shard's holder.
+#[derive(Clone, Message)]
+pub struct Reply {
+    #[prost(string, optional, tag = "1")]
+    pub value: Option<String>,
+    #[prost(string, tag = "2")]
+    pub holder: String,
+}
+
+/// A copy of a shard. Its version is the number of writes so far.
+#[derive(Clone, Message)]
+pub struct Shard {
+    #[prost(uint64, tag = "1")]
+    pub version: u64,
+    #[prost(btree_map = "string, string", tag = "2")]
+    pub entries: BTreeMap<String, String>,
+}
+
+/// Asks a server to stop serving a shard and to return its copy.
+#[derive(Clone, Message)]
+pub struct FetchRequest {
+    #[prost(uint32, tag = "1")]
+    pub shard: u32,
+    /// The servers in the sender's view.
+    #[prost(string, repeated, tag = "2")]
+    pub servers: Vec<String>,
+}
+
+/// Asks a shard's owner whether the sender may delete its copy.
+#[derive(Clone, Message)]
+pub struct ReleaseRequest {
+    #[prost(uint32, tag = "1")]
+    pub shard: u32,
+    #[prost(uint64, tag = "2")]
+    pub version: u64,
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: CC0-1.0
+//! A server, and the handover of shards.
+//!
+//! The ring names a shard's *owner*, but views differ during a move. So only the shard's *holder*
+//! serves it, and an owner becomes the holder only after all other servers have stopped.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use foca_runtime_tokio::{Handle, MemberView, View};
+use tokio::sync::{Mutex, MutexGuard};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
+
+use crate::cluster::{SHARDS, endpoint, grpc_addr, is_serving, owner, servers, shard_of};
+use crate::proto::kv_client::KvClient;
+use crate::proto::kv_server::Kv;
+use crate::proto::{Command, FetchRequest, ReleaseRequest, Reply, Shard};
+
+const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+struct Slot {
+    /// Outlives a handover until the new holder confirms it, because the response may be lost.
+    copy: Shard,
+    is_held: bool,
+}
+
+/// The shards of one server.
+pub struct Server {
+    node: Handle,
+    slots: Vec<Mutex<Slot>>,
+    channels: Mutex<HashMap<SocketAddr, Channel>>,
+}
+
+impl Server {
+    /// Creates a server that holds no shard.
+    pub fn new(node: Handle) -> Self {
+        Self {
+            node,
+            slots: (0..SHARDS).map(|_| Mutex::default()).collect(),
+            channels: Mutex::default(),
+        }
+    }
+
+    /// Moves shards to their owners. Returns once this server is drained and has none left.
+    pub async fn rebalance(&self) -> crate::Result<()> {
+        loop {
+            let view = self.node.view();
+            let before = servers(&view);
+            // Starting over also cancels requests to a server that has failed.
+            tokio::select! {
+                () = self.follow_ring(&view) => return Ok(()),
+                changed = self.node.wait_until(|view| servers(view) != before) => changed?,
+            };
+            self.channels.lock().await.clear();
+        }
+    }
+
+    async fn follow_ring(&self, view: &View) {
+        let mut last_report = Instant::now();
+        loop {
+            let mut error = None;
+            for shard in 0..SHARDS {
+                let result = timeout(MOVE_TIMEOUT, self.move_shard(view, shard)).await;
+                let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("timed out")));
+                error = result.err().or(error);
+            }
+            match error {
+                None if !view.me().is_some_and(is_serving) => return,
+                Some(error) if last_report.elapsed() > MOVE_TIMEOUT => {
+                    eprintln!("cannot move a shard: {}", error.message());
+                    last_report = Instant::now();
+                }
+                _ => sleep(Duration::from_millis(100)).await,
+            }
+        }
+    }
+
+    async fn move_shard(&self, view: &View, shard: u32) -> Result<(), Status> {
+        match owner(view, shard) {
+            Some(owner) if owner.is_me => self.acquire(view, shard).await,
+            Some(owner) => self.hand_over(&owner, shard).await,
+            // All servers are drained, so the data ends with them.
+            None => Ok(()),
+        }
+    }
+
+    /// Fetches a shard from its previous holder, or starts it empty if no server has a copy.
+    async fn acquire(&self, view: &View, shard: u32) -> Result<(), Status> {
+        // Requests for the shard wait for this lock.
+        let mut slot = self.slot(shard).await?;
+        if slot.is_held {
+            return Ok(());
+        }
+        let servers = servers(view);
+        let request = FetchRequest { shard, servers };
+        // Views can skip steps, so an earlier ring would not reliably name the previous holder.
+        let peers = Vec::from_iter(view.iter().filter(|m| !m.is_me).filter_map(grpc_addr));
+        for addr in peers {
+            let copy = self.peer(addr).await.fetch(request.clone()).await?;
+            if copy.get_ref().version > slot.copy.version {
+                slot.copy = copy.into_inner();
+            }
+        }
+        slot.is_held = true;
+        Ok(())
+    }
+
+    /// Deletes this server's copy of a shard, or fails if the owner has yet to fetch it.
+    async fn hand_over(&self, owner: &MemberView, shard: u32) -> Result<(), Status> {
+        let slot = self.slot(shard).await?;
+        let version = slot.copy.version;
+        if let Some(addr) = grpc_addr(owner)
+            && (slot.is_held || version > 0)
+        {
+            // The owner's fetch needs the lock.
+            drop(slot);
+            let request = ReleaseRequest { shard, version };
+            self.peer(addr).await.release(request).await?;
+            *self.slot(shard).await? = Slot::default();
+        }
+        Ok(())
+    }
+
+    async fn slot(&self, shard: u32) -> Result<MutexGuard<'_, Slot>, Status> {
+        match self.slots.get(shard as usize) {
+            Some(slot) => Ok(slot.lock().await),
+            None => Err(Status::invalid_argument("no such shard")),
+        }
+    }
+
+    async fn peer(&self, addr: SocketAddr) -> KvClient<Channel> {
+        let mut channels = self.channels.lock().await;
+        let connect = || endpoint(addr).connect_lazy();
+        let channel = channels.entry(addr).or_insert_with(connect);
+        // A shard travels in one message.
+        KvClient::new(channel.clone()).max_decoding_message_size(usize::MAX)
+    }
+}
+
+#[tonic::async_trait]
+impl Kv for Server {
+    async fn execute(&self, request: Request<Command>) -> Result<Response<Reply>, Status> {
+        let mut command = request.into_inner();
+        let shard = shard_of(&command.key);
+        let mut slot = self.slot(shard).await?;
+        if slot.is_held {
+            if let Some(value) = command.value {
+                slot.copy.entries.insert(command.key.clone(), value);
+                slot.copy.version += 1;
+            }
+            let value = slot.copy.entries.get(&command.key).cloned();
+            let holder = self.node.identity().to_string();
+            return Ok(Response::new(Reply { value, holder }));
+        }
+        drop(slot);
+        // A second hop could form a loop while views differ.
+        let next = owner(&self.node.view(), shard).filter(|m| !m.is_me && !command.is_forwarded);
+        let Some(addr) = next.as_ref().and_then(grpc_addr) else {
+            return Err(Status::unavailable("the shard is moving"));
+        };
+        command.is_forwarded = true;
+        self.peer(addr).await.execute(command).await
+    }
+
+    async fn fetch(&self, request: Request<FetchRequest>) -> Result<Response<Shard>, Status> {
+        let request = request.into_inner();
+        // Otherwise the sender may not be the owner, or may not know the holder.
+        if request.servers != servers(&self.node.view()) {
+            return Err(Status::unavailable("the views differ"));
+        }
+        let mut slot = self.slot(request.shard).await?;
+        slot.is_held = false;
+        Ok(Response::new(slot.copy.clone()))
+    }
+
+    async fn release(&self, request: Request<ReleaseRequest>) -> Result<Response<()>, Status> {
+        let request = request.into_inner();
+        let mut slot = self.slot(request.shard).await?;
+        // After a partition, the sender's copy may have more writes. Then fetch it.
+        slot.is_held &= slot.copy.version >= request.version;
+        match slot.is_held {
+            true => Ok(Response::new(())),
+            false => Err(Status::unavailable("the owner has not fetched the shard")),
+        }
+    }
+}

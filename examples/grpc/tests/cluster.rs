@@ -1,0 +1,320 @@
+// SPDX-License-Identifier: CC0-1.0
+//! Clusters of real server processes on the loopback interface.
+#![cfg(unix)]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::Stdio;
+use std::time::Duration;
+
+use foca_grpc_example::client::{discover, execute};
+use foca_grpc_example::cluster::{SHARDS, grpc_addr, is_serving, owner, shard_of, start};
+use foca_grpc_example::proto::{Command as KvCommand, Reply, kv_client::KvClient};
+use foca_runtime_tokio::{Handle, View};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{Child, Command};
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Code;
+use tonic::transport::Channel;
+
+const ANY: &str = "127.0.0.1:0";
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The latest acknowledged value of each key.
+type Writes = BTreeMap<String, String>;
+
+fn kv(role: &str, seed: Option<&str>) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_kv"));
+    command.args([role, ANY]).args(seed);
+    command.stdout(Stdio::piped()).kill_on_drop(true);
+    command
+}
+
+struct Server {
+    process: Child,
+    id: String,
+}
+
+impl Server {
+    async fn start(seed: Option<&Self>) -> Self {
+        let process = kv("server", seed.map(Self::addr)).spawn();
+        let mut process = process.expect("a process");
+        let mut lines = BufReader::new(process.stdout.take().expect("a pipe")).lines();
+        let line = timeout(TIMEOUT, lines.next_line()).await.expect("in time");
+        let line = line.expect("text").expect("a running server");
+        let id = line.trim_start_matches("serving as ").to_owned();
+        Self { process, id }
+    }
+
+    fn addr(&self) -> &str {
+        self.id.split('#').next().expect("an address")
+    }
+
+    async fn signal(&self, name: &str) {
+        let kill = format!("kill -{name} {}", self.process.id().expect("a process"));
+        let status = Command::new("sh").args(["-c", &kill]).status().await;
+        assert!(status.expect("a shell").success());
+    }
+
+    async fn stop(mut self) {
+        self.signal("TERM").await;
+        let status = timeout(TIMEOUT, self.process.wait()).await;
+        assert!(status.expect("a handover").expect("a status").success());
+    }
+}
+
+struct Cluster {
+    servers: Vec<Server>,
+    node: Handle,
+    channel: Channel,
+}
+
+impl Cluster {
+    async fn start(size: usize) -> Self {
+        let mut servers = Vec::new();
+        for _ in 0..size {
+            servers.push(Server::start(servers.first()).await);
+        }
+        let node = start(ANY, &[servers[0].addr().to_owned()], None).await;
+        let node = node.expect("a member");
+        let channel = discover(&node);
+        let cluster = Self {
+            servers,
+            node,
+            channel,
+        };
+        cluster.settle().await;
+        cluster
+    }
+
+    async fn join(&mut self) {
+        self.servers.push(Server::start(self.servers.first()).await);
+    }
+
+    async fn wait_for_servers(&self) -> View {
+        let running = BTreeSet::from_iter(self.servers.iter().map(|server| server.id.clone()));
+        let lists_them = |view: &View| {
+            let serving = view.iter().filter(|member| is_serving(member));
+            BTreeSet::from_iter(serving.map(|member| member.id.to_string())) == running
+        };
+        let view = timeout(TIMEOUT, self.node.wait_until(lists_them)).await;
+        view.expect("in time").expect("a running node")
+    }
+
+    /// Waits until each shard is held by its owner, and returns the holders.
+    async fn settle(&self) -> Vec<String> {
+        let view = self.wait_for_servers().await;
+        let start = Instant::now();
+        let mut holders = Vec::new();
+        for shard in 0..SHARDS {
+            let owner = owner(&view, shard).expect("an owner").id.to_string();
+            while self.get(&key_in(shard)).await.holder != owner {
+                assert!(start.elapsed() < TIMEOUT, "shard {shard} did not move");
+                sleep(Duration::from_millis(20)).await;
+            }
+            holders.push(owner);
+        }
+        holders
+    }
+
+    async fn get(&self, key: &str) -> Reply {
+        execute(&self.channel, key, None).await.expect("a read")
+    }
+
+    /// Writes four keys per shard.
+    async fn fill(&self, bytes: usize) -> Writes {
+        let mut writes = Writes::new();
+        for shard in 0..SHARDS {
+            for key in keys_in("filled", shard).take(4) {
+                let value = key.clone() + &"x".repeat(bytes / (4 * SHARDS as usize));
+                let reply = execute(&self.channel, &key, Some(&value)).await;
+                reply.expect("a write");
+                writes.insert(key, value);
+            }
+        }
+        writes
+    }
+
+    /// Returns the keys that do not have their acknowledged value.
+    async fn lost<'a>(&self, writes: &'a Writes) -> Vec<&'a String> {
+        let mut lost = Vec::new();
+        for (key, value) in writes {
+            if self.get(key).await.value.as_ref() != Some(value) {
+                lost.push(key);
+            }
+        }
+        lost
+    }
+}
+
+fn keys_in(prefix: &str, shard: u32) -> impl Iterator<Item = String> {
+    let keys = (0..).map(move |number| format!("{prefix}-{number}"));
+    keys.filter(move |key| shard_of(key) == shard)
+}
+
+fn key_in(shard: u32) -> String {
+    keys_in("probe", shard).next().expect("a key")
+}
+
+/// Steady requests, none of which may miss its deadline.
+struct Load {
+    stop: watch::Sender<()>,
+    writers: Vec<JoinHandle<Writes>>,
+}
+
+impl Load {
+    /// Starts eight writers, which write each key once, so that no later write hides a loss.
+    fn start(channel: &Channel, name: &'static str) -> Self {
+        let (stop, stopped) = watch::channel(());
+        let spawn = |writer| {
+            let channel = channel.clone();
+            let stopped = stopped.clone();
+            tokio::spawn(async move {
+                let mut writes = Writes::new();
+                while stopped.has_changed().is_ok() {
+                    let key = format!("{name}-{writer}-{}", writes.len());
+                    let reply = execute(&channel, &key, Some(&key)).await;
+                    reply.expect("a write within its deadline");
+                    writes.insert(key.clone(), key);
+                    sleep(Duration::from_millis(40)).await;
+                }
+                writes
+            })
+        };
+        let writers = (0..8).map(spawn).collect();
+        Self { stop, writers }
+    }
+
+    async fn finish(self) -> Writes {
+        drop(self.stop);
+        let mut writes = Writes::new();
+        for writer in self.writers {
+            writes.extend(writer.await.expect("no missed deadline"));
+        }
+        assert!(!writes.is_empty());
+        writes
+    }
+}
+
+#[tokio::test]
+async fn join_and_rolling_restart_lose_no_write_and_miss_no_deadline() {
+    let mut cluster = Cluster::start(4).await;
+    let mut writes = cluster.fill(10_000_000).await;
+    let load = Load::start(&cluster.channel, "load");
+
+    cluster.join().await;
+    cluster.settle().await;
+    // Each stop follows a join at once, so moves overlap.
+    for _ in 0..5 {
+        cluster.servers.remove(0).stop().await;
+        cluster.join().await;
+    }
+    cluster.settle().await;
+
+    writes.extend(load.finish().await);
+    assert_eq!(cluster.lost(&writes).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn crash_moves_only_the_shards_of_that_server_and_empties_them() {
+    let mut cluster = Cluster::start(5).await;
+    let before = cluster.settle().await;
+    let writes = cluster.fill(0).await;
+    let load = Load::start(&cluster.channel, "load");
+
+    let victim = cluster.servers.iter().position(|s| s.id == before[0]);
+    let mut victim = cluster.servers.remove(victim.expect("a holder"));
+    victim.process.kill().await.expect("SIGKILL");
+    let killed = Instant::now();
+    // A request is retried until it succeeds, so the slowest one marks the last error.
+    let mut requests = JoinSet::new();
+    for shard in 0..SHARDS {
+        let channel = cluster.channel.clone();
+        requests.spawn(async move {
+            let reply = execute(&channel, &key_in(shard), None).await;
+            reply.expect("a read within its deadline");
+            killed.elapsed()
+        });
+    }
+    cluster.wait_for_servers().await;
+    let detected = killed.elapsed();
+    let recovered = requests.join_all().await.into_iter().max().expect("a time");
+    println!("detected after {detected:.1?}, last error after {recovered:.1?}");
+    // The margin is for the other members to hear of it, and for a loaded machine.
+    assert!(recovered < detected + Duration::from_secs(3));
+
+    let after = cluster.settle().await;
+    for (old, new) in before.iter().zip(&after) {
+        assert_eq!(old != new, *old == victim.id);
+    }
+    let has_moved = |key: &String| before[shard_of(key) as usize] == victim.id;
+    for (key, value) in &writes {
+        let expected = (!has_moved(key)).then_some(value);
+        assert_eq!(cluster.get(key).await.value.as_ref(), expected, "{key}");
+    }
+    let loaded = load.finish().await;
+    assert!(cluster.lost(&loaded).await.into_iter().all(has_moved));
+}
+
+#[tokio::test]
+async fn copy_with_more_writes_survives_when_two_clusters_merge() {
+    let (mut full, sparse) = tokio::join!(Cluster::start(1), Cluster::start(1));
+    let writes = full.fill(0).await;
+    for key in writes.keys().step_by(8) {
+        let reply = execute(&sparse.channel, key, Some("other")).await;
+        reply.expect("a write");
+    }
+    let seed = sparse.node.identity().socket_addr();
+    full.node.add_seeds([seed]).expect("a seed");
+    full.servers.extend(sparse.servers);
+    full.settle().await;
+
+    let start = Instant::now();
+    while !full.lost(&writes).await.is_empty() {
+        assert!(start.elapsed() < TIMEOUT, "the wrong copy survived");
+    }
+}
+
+#[tokio::test]
+async fn discovery_skips_a_drained_member() {
+    // This member announces the server's port at first, but is not in the server's cluster.
+    let cluster = Cluster::start(1).await;
+    let addr = cluster.node.view().iter().find_map(grpc_addr);
+    let port = addr.expect("a server").port();
+    let node = start(ANY, &[], Some(port)).await.expect("a member");
+    let client = KvClient::new(discover(&node));
+    let responds = async |limit| {
+        let mut client = client.clone();
+        let reply = timeout(limit, client.execute(KvCommand::default())).await;
+        matches!(reply, Ok(Ok(_)))
+    };
+    assert!(responds(TIMEOUT).await);
+
+    node.set_tag("drain", "true").expect("a short tag");
+    let start = Instant::now();
+    while responds(Duration::from_secs(2)).await {
+        assert!(start.elapsed() < TIMEOUT, "a drained member gets requests");
+    }
+    node.remove_tag("drain").expect("a running node");
+    assert!(responds(TIMEOUT).await);
+}
+
+#[tokio::test]
+async fn client_program_writes_and_reads_and_oversized_value_is_rejected() {
+    let cluster = Cluster::start(1).await;
+    let server = &cluster.servers[0];
+    let mut client = kv("client", Some(server.addr()));
+    let mut client = client.stdin(Stdio::piped()).spawn().expect("a process");
+    let mut stdin = client.stdin.take().expect("a pipe");
+    stdin.write_all(b"a\na=b=c\na\n").await.expect("input");
+    drop(stdin);
+    let output = timeout(TIMEOUT, client.wait_with_output()).await;
+    let output = output.expect("in time").expect("output");
+    let id = &server.id;
+    let expected = format!("{id}: None\n{id}: Some(\"b=c\")\n{id}: Some(\"b=c\")\n");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+
+    let reply = execute(&cluster.channel, "a", Some(&"x".repeat(5 << 20))).await;
+    assert_eq!(reply.expect_err("5 MiB").code(), Code::OutOfRange);
+}
