@@ -1,0 +1,50 @@
+"""The Python code in docs/RECIPES.md, run as documented."""
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import foca_cluster
+
+PAGE = Path(__file__).parents[2] / "docs/RECIPES.md"
+
+
+def join(role: str, *seeds: str) -> foca_cluster.Node:
+    return foca_cluster.join("127.0.0.1:0", seeds=seeds, profile="local", meta={"role": role})
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    for _ in range(1_000):
+        if condition():
+            return
+        await asyncio.sleep(0.02)
+    assert condition()
+
+
+def test_workers_divide_the_shards_and_take_over_after_a_leave() -> None:
+    (block,) = PAGE.read_text().split("```python\n")[1:]
+    recipe: dict[str, Any] = {}
+    exec(block.split("```")[0], recipe)
+    shards: dict[str, set[int]] = {}
+
+    def follow(node: foca_cluster.Node, name: str) -> asyncio.Task[None]:
+        def assign(mine: set[int]) -> None:
+            shards[name] = mine
+
+        return asyncio.create_task(recipe["follow_shards"](node, assign))
+
+    def is_divided() -> bool:
+        a, b = shards.get("a", set()), shards.get("b", set())
+        return bool(a and b) and sorted([*a, *b]) == list(range(64))
+
+    async def main() -> None:
+        async with join("worker") as a, join("web", a.addr) as web:
+            tasks = [follow(a, "a"), follow(web, "web")]
+            async with join("worker", a.addr) as b:
+                tasks.append(follow(b, "b"))
+                await until(lambda: is_divided() and "web" in shards)
+            await until(lambda: shards == {"a": set(range(64)), "b": set(), "web": set()})
+        await asyncio.wait_for(asyncio.gather(*tasks), 20)
+
+    asyncio.run(main())
