@@ -28,6 +28,21 @@ pub const QUERY_NAME_BYTES_MAX: usize = 64;
 /// Maximum size of a query response, in bytes. A response must also fit into one datagram.
 pub const RESPONSE_BYTES_MAX: usize = 1_024;
 
+/// The name of a built-in query for checking that a peer is reachable. The peer declines it
+/// immediately, without involving its application.
+///
+/// For an active peer, every outcome except a timeout
+/// ([`QueryError::NoAnswer`](crate::QueryError::NoAnswer)) shows that the peer responded.
+pub const PING_QUERY: &str = "\0ping";
+
+/// Returns whether a query is one of an operator's, which must not wait behind an application's.
+pub(crate) fn is_reserved(name: &str) -> bool {
+    name.starts_with('_') || name == PING_QUERY
+}
+
+/// Maximum interval between the transmissions of a query that its peer may have accepted.
+pub(crate) const QUERY_BACKOFF_MAX: Duration = Duration::from_secs(2);
+
 /// Maximum timeout of a query.
 pub const QUERY_TIME_MAX: Duration = Duration::from_secs(600);
 

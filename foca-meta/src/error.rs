@@ -41,7 +41,7 @@ pub enum QueryError {
     /// exceeds 64 bytes.
     TooLong,
     /// The node already has [`OUTGOING_QUERIES_MAX`](crate::OUTGOING_QUERIES_MAX) queries
-    /// outstanding.
+    /// outstanding, or nearly as many and the peer is busy.
     TooMany,
     /// The peer is not active, or it failed, left or restarted before it responded.
     Down,
@@ -51,7 +51,7 @@ pub enum QueryError {
     /// The query timed out. The peer may or may not have received it.
     #[doc(alias = "Timeout")]
     NoAnswer,
-    /// The query timed out while the peer was rejecting it because of too many other queries.
+    /// The query timed out while the peer was refusing it, or an earlier one, because of overload.
     Busy,
     /// The peer has no handler for queries of this name.
     #[doc(alias = "NoHandler")]

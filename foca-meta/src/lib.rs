@@ -28,11 +28,11 @@ mod wire;
 pub use compat::*;
 pub use config::{
     EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_PENDING_MAX, FALLBACK_DATAGRAM_BYTES, INCOMING_QUERIES_MAX,
-    MetaSettings, OUTGOING_QUERIES_MAX, QUERIES_PER_MEMBER_MAX, QUERY_BYTES_MAX,
+    MetaSettings, OUTGOING_QUERIES_MAX, PING_QUERY, QUERIES_PER_MEMBER_MAX, QUERY_BYTES_MAX,
     QUERY_NAME_BYTES_MAX, QUERY_TIME_MAX, RESPONSE_BYTES_MAX, VALUE_BYTES_MAX,
 };
 pub use error::{EventError, FlushError, MetaError, QueryError};
 pub use meta::Meta;
-pub use query::incoming::{PING_QUERY, UserQuery};
+pub use query::incoming::UserQuery;
 pub use stats::MetaStats;
 pub use user_events::log::UserEvent;

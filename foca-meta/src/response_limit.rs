@@ -1,6 +1,6 @@
 //! The rate limit on responses, which queries share with metadata and events.
 //!
-//! Either kind of traffic can use all of it, and neither can take the other's half.
+//! Either kind of traffic can use the whole rate, and neither can take the other's half.
 
 use core::num::NonZeroU32;
 use core::time::Duration;

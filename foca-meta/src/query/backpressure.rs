@@ -32,10 +32,6 @@ impl<A: Clone + Ord> BusyPeers<A> {
         self.0.contains_key(peer)
     }
 
-    pub(super) fn contains(&self, peer: &A, query: Position) -> bool {
-        (self.0.get(peer)).is_some_and(|queue| queue.queries.contains(&query))
-    }
-
     /// Returns when a busy peer last completed a query.
     pub(super) fn responded_at(&self, peer: &A) -> Option<Instant> {
         self.0.get(peer)?.responded_at

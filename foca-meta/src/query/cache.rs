@@ -9,9 +9,8 @@ use core::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-use crate::config::RESPONSE_BYTES_MAX;
+use crate::config::{QUERY_BACKOFF_MAX, RESPONSE_BYTES_MAX};
 use crate::outbox::Peer;
-use crate::query::outgoing::BACKOFF_MAX;
 use crate::query::replay::ReplayFilter;
 use crate::wire::query::Response;
 
@@ -33,7 +32,7 @@ const OPEN_ENTRY_BYTES: usize = ENTRY_BYTES + RESPONSE_BYTES_MAX;
 ///
 /// No entry is removed sooner, because the replay filter may take a query for a duplicate once it
 /// holds many later ones.
-const IDLE_TIME: Duration = BACKOFF_MAX.saturating_mul(3);
+const IDLE_TIME: Duration = QUERY_BACKOFF_MAX.saturating_mul(3);
 
 /// Interval between sweeps for expired entries.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);

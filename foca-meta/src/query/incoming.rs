@@ -9,18 +9,13 @@ use core::time::Duration;
 use foca_core::{Identity, Instant};
 use siphasher::sip::SipHasher24;
 
-use crate::config::{INCOMING_QUERIES_MAX, QUERIES_PER_MEMBER_MAX, QUERY_TIME_MAX};
+use crate::config::{
+    INCOMING_QUERIES_MAX, PING_QUERY, QUERIES_PER_MEMBER_MAX, QUERY_TIME_MAX, is_reserved,
+};
 use crate::outbox::{Batch, Message, Peer, Reply};
 use crate::query::cache::{Entry, ResponseCache};
 use crate::query::round_robin::RoundRobin;
 use crate::wire::query::{Query, Response};
-
-/// The name of a built-in query for checking that a peer is reachable. The peer declines it
-/// immediately, without involving its application.
-///
-/// For an active peer, every outcome except a timeout
-/// ([`QueryError::NoAnswer`](crate::QueryError::NoAnswer)) shows that the peer responded.
-pub const PING_QUERY: &str = "\0ping";
 
 /// Maximum number of responses to one caller that wait for the rate limit, and of refusals. Further
 /// queries are refused, so that their responses are not computed only to arrive too late.
@@ -108,7 +103,7 @@ impl<I: Identity> IncomingQueries<I> {
             return None;
         }
         // A local query is not retransmitted, and slow handlers must not block `foca-agent ping`.
-        let is_exempt = is_local || query.name.starts_with('_');
+        let is_exempt = is_local || is_reserved(query.name);
         if let Some(refusals) = self.exceeded_limit(now, addr, is_exempt) {
             *refusals += 1;
             return Some(Reply::Refuse);
@@ -133,7 +128,7 @@ impl<I: Identity> IncomingQueries<I> {
     }
 
     /// Returns the counter of the limit that one more query of this caller would exceed.
-    /// `is_exempt` lifts [`QUERIES_PER_MEMBER_MAX`].
+    /// `is_exempt` admits it despite the caller's other queries.
     fn exceeded_limit(
         &mut self,
         now: Instant,
@@ -144,12 +139,13 @@ impl<I: Identity> IncomingQueries<I> {
         // Callers get equal parts, and leave room for new ones.
         let share = INCOMING_QUERIES_MAX / 8 * 7 / self.cache.open_callers.max(1);
         let free = INCOMING_QUERIES_MAX.saturating_sub(self.cache.usage.open);
-        let backlog = self.backlog.iter(addr);
+        let backlog = self.backlog.iter(addr).filter(|reply| !is_refusal(reply));
+        let backlog_max = if is_exempt { 3 } else { 1 } * BACKLOG_MAX;
         if open >= share.max(1).min(free) || open >= QUERIES_PER_MEMBER_MAX && !is_exempt {
             Some(&mut self.too_many)
         } else if !self.cache.admit(now, addr) {
             Some(&mut self.cache_full)
-        } else if backlog.filter(|reply| !is_refusal(reply)).count() >= BACKLOG_MAX {
+        } else if backlog.count() >= backlog_max {
             Some(&mut self.limited)
         } else {
             None
@@ -187,7 +183,7 @@ impl<I: Identity> IncomingQueries<I> {
         if let Some(entry) = entry.filter(|entry| entry.response == Response::Pending) {
             let entry = Entry { response, ..*entry };
             self.cache.set(addr, number, Some(entry));
-            self.reply(addr, number, Reply::Cached);
+            self.enqueue(addr, Message::Response(number, Reply::Cached));
         }
     }
 
@@ -198,19 +194,19 @@ impl<I: Identity> IncomingQueries<I> {
             .is_some()
     }
 
-    /// Queues a reply to a verified caller, unless it is already queued.
+    /// Queues a reply to a verified caller, unless many such replies wait already.
     pub(crate) fn reply(&mut self, addr: &I::Addr, number: u32, reply: Reply) {
         let message = Message::Response(number, reply);
-        let backlog = || self.backlog.iter(addr);
         let is_alike = |other: &&Message| is_refusal(other) == is_refusal(&message);
-        // Leaves room for the responses to all queries that have been accepted.
-        let limit = match reply {
-            Reply::Refuse => BACKLOG_MAX,
-            Reply::Cached | Reply::Decline | Reply::Retry => 4 * BACKLOG_MAX,
-        };
-        if backlog().filter(is_alike).count() >= limit {
-            self.limited += 1;
-        } else if !backlog().any(|other| *other == message) {
+        let limit = if is_refusal(&message) { 1 } else { 4 } * BACKLOG_MAX;
+        match self.backlog.iter(addr).filter(is_alike).count() < limit {
+            true => self.enqueue(addr, message),
+            false => self.limited += 1,
+        }
+    }
+
+    fn enqueue(&mut self, addr: &I::Addr, message: Message) {
+        if !self.backlog.iter(addr).any(|other| *other == message) {
             self.backlog.push(addr, message);
         }
     }
@@ -223,11 +219,9 @@ impl<I: Identity> IncomingQueries<I> {
     pub(crate) fn take_replies(&mut self, now: Instant) -> Option<Batch<I>> {
         let (addr, mut messages) = self.backlog.pop()?;
         // Under overload, late responses would take all the bandwidth.
-        while let Some(Message::Response(number, Reply::Cached)) = messages.front()
-            && time_left(&self.cache, now, &addr, *number).is_zero()
-        {
-            messages.pop_front();
-        }
+        let is_late = |number| time_left(&self.cache, now, &addr, number).is_zero();
+        messages
+            .retain(|reply| !matches!(*reply, Message::Response(n, Reply::Cached) if is_late(n)));
         let to = self.cache.caller(&addr)?.peer.clone();
         Some(Batch { to, messages })
     }

@@ -7,11 +7,12 @@ use core::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-use crate::config::{OUTGOING_QUERIES_MAX, QUERY_TIME_MAX};
+use crate::config::{
+    OUTGOING_QUERIES_MAX, PING_QUERY, QUERY_BACKOFF_MAX, QUERY_TIME_MAX, is_reserved,
+};
 use crate::error::QueryError;
 use crate::outbox::Peer;
 use crate::query::backpressure::BusyPeers;
-use crate::query::incoming::PING_QUERY;
 use crate::query::numbering::Numbering;
 use crate::query::pacing::Pacer;
 use crate::wire::query::Query;
@@ -19,9 +20,8 @@ use crate::wire::query::Query;
 /// The part of [`OUTGOING_QUERIES_MAX`] that queries to busy peers cannot take.
 const RESERVED_QUERIES: usize = 1_024;
 
-/// Initial retransmission delay. It doubles after each attempt, up to [`BACKOFF_MAX`].
+/// Initial retransmission delay. It doubles after each attempt, up to [`QUERY_BACKOFF_MAX`].
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
-pub(super) const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
 /// An outgoing query that is waiting for its response.
 pub(crate) struct PendingQuery<I> {
@@ -37,6 +37,10 @@ pub(crate) struct PendingQuery<I> {
     backoff: Duration,
     /// Whether the query has been transmitted, and the peer has neither accepted nor rejected it.
     pub(crate) is_silent: bool,
+    /// Whether the peer's latest response was a refusal, or the query has only waited for the peer.
+    is_refused: bool,
+    /// Until when the query may wait for its turn at a busy peer instead of being transmitted.
+    wait_until: Instant,
 }
 
 impl<I> PendingQuery<I> {
@@ -106,7 +110,7 @@ impl<I: Identity> OutgoingQueries<I> {
         timeout: Duration,
         local: &I,
     ) -> Result<u32, QueryError> {
-        let must_wait = name != PING_QUERY && self.busy.is_busy(to.addr());
+        let must_wait = !is_reserved(name) && self.busy.is_busy(to.addr());
         let reserved = if must_wait { RESERVED_QUERIES } else { 0 };
         if self.pending.len() + self.completed.len() + reserved >= OUTGOING_QUERIES_MAX {
             self.rejected += 1;
@@ -127,26 +131,37 @@ impl<I: Identity> OutgoingQueries<I> {
             due: now,
             backoff: BACKOFF_MIN,
             is_silent: false,
+            is_refused: false,
+            wait_until: Instant::ZERO,
         };
         if to == local {
             pending.due = pending.deadline;
         } else if must_wait {
             pending.due = pending.half_time.min(now + BACKOFF_MIN);
-            self.busy.insert(to.addr(), (pending.half_time, number));
         }
         self.timers.insert((pending.due, number));
         self.pending.insert(number, pending);
+        if must_wait {
+            // The peer would refuse it too.
+            self.on_response(number, true);
+        }
         Ok(number)
     }
 
     /// Records any response to a query, and whether it says that the peer is busy.
     pub(crate) fn on_response(&mut self, number: u32, is_refused: bool) {
         self.pacer.on_response(number);
-        if let Some(PendingQuery { to, half_time, .. }) = self.pending.get(&number) {
-            match is_refused {
-                true => self.busy.insert(to.id.addr(), (*half_time, number)),
-                false => self.busy.remove(to.id.addr(), (*half_time, number)),
-            }
+        let Some(pending) = self.pending.get_mut(&number) else {
+            return;
+        };
+        let (peer, position) = (pending.to.id.addr(), (pending.half_time, number));
+        pending.is_refused = is_refused;
+        if is_refused {
+            pending.wait_until = Instant::MAX;
+            self.busy.insert(peer, position);
+        } else {
+            pending.wait_until = Instant::ZERO;
+            self.busy.remove(peer, position);
         }
     }
 
@@ -154,12 +169,16 @@ impl<I: Identity> OutgoingQueries<I> {
     pub(crate) fn release(&mut self, now: Instant, peer: &I::Addr) {
         for (half_time, number) in self.busy.on_response(now, peer).into_iter().flatten() {
             self.busy.remove(peer, (half_time, number));
-            self.schedule(number, now);
-            // Or it would wait again.
-            self.pending
-                .entry(number)
-                .and_modify(|pending| pending.is_silent = false);
+            self.expedite(now, number);
         }
+    }
+
+    /// Makes a query due now, even if its peer is busy.
+    fn expedite(&mut self, now: Instant, number: u32) {
+        if let Some(pending) = self.pending.get_mut(&number) {
+            pending.wait_until = Instant::ZERO;
+        }
+        self.schedule(number, now);
     }
 
     fn schedule(&mut self, number: u32, due: Instant) {
@@ -191,8 +210,15 @@ impl<I: Identity> OutgoingQueries<I> {
         let pending = self.pending.get_mut(&number)?;
         self.repeated += u64::from(!pending.is_unsent());
         pending.is_silent |= pending.is_unsent();
+        pending.is_refused &= !pending.is_unsent();
+        // A busy peer sends a limited number of refusals, so silence may be one too. But it may also
+        // mean a lost response, which the peer keeps only while it is asked for.
+        pending.wait_until = match pending.is_silent {
+            true => now + QUERY_BACKOFF_MAX,
+            false => Instant::ZERO,
+        };
         let due = now + pending.backoff;
-        pending.backoff = (pending.backoff * 2).min(BACKOFF_MAX);
+        pending.backoff = (pending.backoff * 2).min(QUERY_BACKOFF_MAX);
         self.schedule(number, due);
         Some(number)
     }
@@ -203,12 +229,10 @@ impl<I: Identity> OutgoingQueries<I> {
             let &(_, number) = self.timers.first().filter(|(due, _)| *due <= now)?;
             let pending = self.pending.get(&number)?;
             let (peer, position) = (pending.to.id.addr(), (pending.half_time, number));
-            let is_waiting = self.busy.contains(peer, position);
-            // A busy peer sends a limited number of refusals, so silence may be one too.
-            let may_be_refused = is_waiting || pending.is_silent;
-            let responded_at = self.busy.responded_at(peer).filter(|_| may_be_refused);
+            let may_wait = now < pending.wait_until;
+            let responded_at = self.busy.responded_at(peer).filter(|_| may_wait);
             if pending.deadline <= now {
-                let error = match is_waiting && !pending.is_silent {
+                let error = match pending.is_refused {
                     true => QueryError::Busy,
                     false => QueryError::NoAnswer,
                 };
@@ -235,16 +259,14 @@ impl<I: Identity> OutgoingQueries<I> {
     /// Makes all pending queries to `addr` due now, so that they fail promptly if that peer has
     /// departed or restarted.
     pub(crate) fn wake(&mut self, now: Instant, addr: &I::Addr) {
-        for (number, pending) in &mut self.pending {
-            if pending.to.id.addr() == addr && pending.due > now {
-                self.timers.remove(&(pending.due, *number));
-                self.timers.insert((now, *number));
-                pending.due = now;
-            }
+        let to_peer = (self.pending.iter()).filter(|(_, pending)| pending.to.id.addr() == addr);
+        for number in Vec::from_iter(to_peer.map(|(number, _)| *number)) {
+            self.expedite(now, number);
         }
     }
 
     pub(crate) fn complete(&mut self, number: u32, outcome: Outcome) {
+        self.pacer.on_response(number);
         if self.cancel(number) {
             self.completed.push_back((number, outcome));
         }
@@ -276,5 +298,81 @@ impl<I: Identity> OutgoingQueries<I> {
             self.completed.shrink_to(64);
         }
         self.completed.pop_front()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use core::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+    const LOCAL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
+    const PEER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 2);
+
+    fn at(millis: u64) -> Instant {
+        Instant::ZERO + Duration::from_millis(millis)
+    }
+
+    fn add(queries: &mut OutgoingQueries<SocketAddr>, name: &str, seconds: u64) -> u32 {
+        let timeout = Duration::from_secs(seconds);
+        let added = queries.add(at(0), &PEER, (name, &[]), timeout, &LOCAL);
+        added.expect("room")
+    }
+
+    /// Returns queries to a busy peer: two transmitted ones, of which the first is refused, and
+    /// 1,000 that wait with a shorter timeout.
+    fn busy() -> (OutgoingQueries<SocketAddr>, [u32; 2]) {
+        let mut queries = OutgoingQueries::new(1, 1, at(0));
+        let sent = [(); 2].map(|()| add(&mut queries, "get", 600));
+        assert_eq!([(); 2].map(|()| queries.next_due(at(0))), sent.map(Some));
+        queries.get_mut(sent[0]).expect("pending").is_silent = false;
+        queries.on_response(sent[0], true);
+        for _ in 0..1_000 {
+            add(&mut queries, "get", 60);
+        }
+        (queries, sent)
+    }
+
+    /// Rule: ASK-10
+    #[test]
+    fn query_without_any_response_is_retransmitted_while_others_wait() {
+        let (mut queries, [refused, silent]) = busy();
+        let mut sent = Vec::new();
+        for millis in (0..7_000).step_by(100) {
+            queries.release(at(millis), &PEER);
+            sent.extend(core::iter::from_fn(|| queries.next_due(at(millis))));
+        }
+        assert!(!sent.contains(&refused));
+        assert_eq!(sent.iter().filter(|sent| **sent == silent).count(), 3);
+    }
+
+    /// Rule: ASK-10
+    #[test]
+    fn only_refused_and_unsent_queries_time_out_as_busy() {
+        let (mut queries, [refused, silent]) = busy();
+        queries.release(at(0), &PEER);
+        let released = queries.next_due(at(0)).expect("a query");
+        queries.expedite(at(0), refused);
+        assert_eq!(queries.next_due(at(0)), Some(refused));
+        assert_eq!(queries.next_due(at(600_000)), None);
+        let outcomes = BTreeMap::from_iter(core::iter::from_fn(|| queries.pop()));
+        assert_eq!(outcomes.len(), 1_002);
+        for (number, outcome) in outcomes {
+            let is_silent = [silent, released].contains(&number);
+            let expected = [QueryError::Busy, QueryError::NoAnswer];
+            assert_eq!(outcome.as_ref(), Err(&expected[usize::from(is_silent)]));
+        }
+    }
+
+    /// Rule: ASK-2
+    #[test]
+    fn waiting_queries_end_at_once_when_their_peer_departs() {
+        let (mut queries, _) = busy();
+        queries.release(at(0), &PEER);
+        queries.wake(at(1), &PEER);
+        while let Some(number) = queries.next_due(at(1)) {
+            queries.complete(number, Err(QueryError::Down));
+        }
+        assert_eq!(queries.completed.len(), 1_002);
     }
 }

@@ -158,6 +158,18 @@ fn overloaded_caller_can_still_ping_and_query_others() {
     assert_eq!(query(BYSTANDER, "get").map(|bytes| bytes.len()), Ok(16));
 }
 
+/// Rule: ASK-4
+#[test]
+fn operators_queries_overtake_those_of_an_overloaded_caller() {
+    let mut world = World::new(Plan::new(&[Rate(10_000)], 1_000));
+    for _ in 0..5 {
+        world.run(1);
+        let result = world.query_once(FIRST_CALLER, RESPONDER, "_ping", millis(400));
+        assert_eq!(result.map(|bytes| bytes.len()), Ok(1_000));
+    }
+    assert!(world.stats(FIRST_CALLER).queries_rejected > 0);
+}
+
 /// Rule: EVENT-6
 #[test]
 #[ignore = "long simulation, which the gate runs"]

@@ -184,7 +184,7 @@ impl World {
         timeout: Duration,
     ) -> Outcome {
         self.with(from, |member, now| {
-            let request = (name, &[0; 8][..]);
+            let request = (name, &now.as_micros().to_le_bytes()[..]);
             member
                 .meta
                 .query(now, &id_gen(to, 1), request, timeout, &mut member.foca)
