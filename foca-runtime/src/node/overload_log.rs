@@ -22,8 +22,8 @@ const LIMITS: [Limit; 7] = [
     Limit {
         counter: |stats| stats.answers_limited,
         warning: "responses to queries, or to requests for metadata and events, are delayed or dropped by the rate \
-                  limit (answers_limited): raise `answers_bytes_per_second`, and `bytes_per_second_max` if it is set, \
-                  or serve large and frequent requests on a port of your own",
+                  limit (answers_limited): serve large and frequent requests on a port of your own, or in Rust raise \
+                  `answers_bytes_per_second`, and `bytes_per_second_max` if it is set",
     },
     Limit {
         counter: |stats| stats.questions_refused,
