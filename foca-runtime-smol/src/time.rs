@@ -58,6 +58,6 @@ impl TimeSource for SmolTime {
         let origin = self.origin;
         Clock::new(move || Instant::ZERO + origin.elapsed())
             .with_suspended(foca_runtime::io::suspended)
-            .with_wall_clock(std::time::SystemTime::now)
+            .with_wall_clock(time::SystemTime::now)
     }
 }
