@@ -121,6 +121,7 @@ where
     /// that started over a minute earlier, going by the generations of
     /// [`NodeId::starting_now`](crate::NodeId::starting_now). Nor is a member that is
     /// [forgotten](Self::forget), or that a peer knows to have departed.
+    #[doc(hidden)] // Only for foca-agent.
     pub fn expect_members<K: Into<String>, V: Into<String>>(
         &self,
         members: impl IntoIterator<Item = (I, impl IntoIterator<Item = (K, V)>)>,
@@ -140,6 +141,7 @@ where
 
     /// Returns the members that this node still [expects](Self::expect_members). Save them with the
     /// active ones, or another restart within the minute loses them.
+    #[doc(hidden)] // Only for foca-agent.
     #[must_use]
     pub fn expected_members(&self) -> Vec<Arc<MemberView<I>>> {
         let state = self.shared().lock();
