@@ -432,6 +432,12 @@ pub(crate) fn stall_min(config: &Config) -> Duration {
     failover.min(STALL_MIN)
 }
 
+/// Returns the delay from which the process counts as stalled, because peers may have declared it
+/// down.
+pub(crate) fn stall_threshold(config: &Config) -> Duration {
+    stall_min(config).max(2 * config.probe_period)
+}
+
 /// Returns how much longer the runtime's own checks wait for a paused process.
 pub(crate) fn tolerated_pause(config: &Config) -> Duration {
     match config.runtime_tolerates_pauses {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, State, Status};
 use foca_meta::{Meta, PING_QUERY, QueryError, UserEvent};
 
-use crate::config::{Retention, stall_min, tolerated_pause};
+use crate::config::{Retention, stall_threshold, tolerated_pause};
 use crate::election::campaign::Turn;
 use crate::election::campaign_id::CampaignId;
 use crate::election::handover::SHORT_LIVED;
@@ -332,11 +332,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         suspended: Duration,
     ) -> Option<Standings<I>> {
         // After a stall, the application may run before the driver has detected it.
-        let config = self.node.config();
-        let tolerance = (2 * config.probe_period).max(stall_min(config));
         let now = self.node.now();
         let overdue = now.duration_since(self.node.poll_timeout().unwrap_or(now));
-        if overdue + suspended.saturating_sub(self.suspended) >= tolerance {
+        if overdue + suspended.saturating_sub(self.suspended) >= stall_threshold(self.node.config())
+        {
             self.suspended = suspended;
             self.on_stall();
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Reject, RoundTrip, Unsent};
 
-use crate::config::stall_min;
+use crate::config::{stall_min, stall_threshold};
 use crate::driver::shared::{Guard, LockedState, Shared};
 use crate::driver::watchdog::stall_timeout;
 use crate::engine::Phase;
@@ -210,7 +210,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let (mut state, now) = self.shared.lock_at(now);
         state.engine.suspended = self.shared.suspended();
         state.engine.node.handle_suspension(newly_suspended);
-        if stalled_for >= 2 * state.engine.node.config().probe_period {
+        if stalled_for >= stall_threshold(state.engine.node.config()) {
             state.engine.on_stall();
             state.stats.stalls += 1;
             state.stats.stalled_seconds += stalled_for.as_secs();

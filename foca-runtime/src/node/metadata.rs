@@ -10,7 +10,7 @@ use foca_meta::{
 };
 use serde::Serialize;
 
-use crate::config::stall_min;
+use crate::config::stall_threshold;
 use crate::metadata::codec::{Encoded, ValueDecoder};
 use crate::metadata::tags::LocalMetadata;
 use crate::node::Node;
@@ -243,7 +243,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         timeout: Duration,
     ) -> Result<u32, QueryError> {
         self.advance(now);
-        let stall = (2 * self.config().probe_period).max(stall_min(self.config()));
+        let stall = stall_threshold(self.config());
         let meta = self
             .extension
             .enable(now, &mut self.foca)
