@@ -1,15 +1,16 @@
 //! The agent's lasting faults, for `/metrics` and `foca-agent info`. Those of the node come from
 //! `Handle::faults`.
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
 
 use crate::util::mutex::lock;
 
-static FAULTS: Mutex<Vec<Weak<Fault>>> = Mutex::new(Vec::new());
+/// One entry for each [`RaisedFault`], oldest first.
+static FAULTS: Mutex<Vec<Fault>> = Mutex::new(Vec::new());
 
-#[derive(Clone, Deserialize, Serialize)]
+#[derive(Clone, Deserialize, PartialEq, Serialize)]
 pub(crate) struct Fault {
     /// The label of the metric.
     pub(crate) kind: String,
@@ -18,21 +19,44 @@ pub(crate) struct Fault {
 
 /// A fault that is reported until this value is dropped.
 #[must_use]
-pub(crate) struct RaisedFault {
-    _fault: Arc<Fault>,
+pub(crate) struct RaisedFault(Fault);
+
+impl Drop for RaisedFault {
+    fn drop(&mut self) {
+        let mut faults = lock(&FAULTS);
+        if let Some(index) = faults.iter().position(|fault| *fault == self.0) {
+            faults.remove(index);
+        }
+    }
 }
 
 pub(crate) fn raise(kind: &str, message: String) -> RaisedFault {
     let kind = kind.to_owned();
-    let fault = Arc::new(Fault { kind, message });
-    let mut faults = lock(&FAULTS);
-    faults.retain(|fault| fault.strong_count() > 0);
-    faults.push(Arc::downgrade(&fault));
-    RaisedFault { _fault: fault }
+    let fault = Fault { kind, message };
+    lock(&FAULTS).push(fault.clone());
+    RaisedFault(fault)
 }
 
 pub(crate) fn current() -> Vec<Fault> {
-    let faults = lock(&FAULTS);
-    let raised = faults.iter().filter_map(Weak::upgrade);
-    raised.map(|fault| Fault::clone(&fault)).collect()
+    lock(&FAULTS).clone()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_faults_end_separately() {
+        let count = || {
+            current()
+                .iter()
+                .filter(|fault| fault.kind == "twice")
+                .count()
+        };
+        let [first, second] = [(); 2].map(|()| raise("twice", String::new()));
+        drop(first);
+        assert_eq!(count(), 1);
+        drop(second);
+        assert_eq!(count(), 0);
+    }
 }
