@@ -98,11 +98,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             .map(|(key, value)| (key.into(), value.map(Into::into)))
             .collect();
         self.shared().if_running(MetaError::Stopped, |node, now| {
-            node.update_local_meta(now, |own| {
-                for (key, value) in changes {
-                    own.set_tag(key, value);
-                }
-            })
+            node.update_tags(now, changes)
         })
     }
 

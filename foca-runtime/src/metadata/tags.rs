@@ -50,14 +50,14 @@ impl LocalMetadata {
         (!name.is_empty()).then_some(name)
     }
 
-    /// Sets a tag, or removes it if `value` is `None`.
-    pub(crate) fn set_tag(&mut self, key: String, value: Option<String>) {
-        match value {
-            Some(value) => self.tags.insert(key, value),
-            // Keep the attempt visible to `remove_ignored_name`.
-            None if key == NAME && self.name.is_some() => self.tags.insert(key, String::new()),
-            None => self.tags.remove(&key),
-        };
+    /// Sets each tag, or removes it if its value is `None`.
+    pub(crate) fn update_tags(&mut self, changes: Vec<(String, Option<String>)>) {
+        for (key, value) in changes {
+            match value {
+                Some(value) => self.tags.insert(key, value),
+                None => self.tags.remove(&key),
+            };
+        }
     }
 
     /// Removes the tag `name` if the member name overrides it. Returns whether they differed.

@@ -75,16 +75,24 @@ impl<I: Addressable> Extension<I> {
                  `spread_bytes_per_second` and `answers_bytes_per_second` on all members"
             );
         }
-        if is_name_ignored && self.ignored_name_log.admit(now) {
-            tracing::warn!(
-                "the tag `name` is ignored, because it holds the member name, which was set to {:?} at \
-                 startup: use another key",
-                own.name().unwrap_or_default()
-            );
+        if is_name_ignored {
+            self.warn_if_name_is_fixed(now);
         }
         self.has_name = own.name().is_some();
         self.own = own;
         Ok(())
+    }
+
+    /// Warns that a change of the tag `name` has no effect, if the configuration names this node.
+    pub(super) fn warn_if_name_is_fixed(&mut self, now: Instant) {
+        if let Some(name) = &self.own.name
+            && self.ignored_name_log.admit(now)
+        {
+            tracing::warn!(
+                "the tag `name` is ignored, because it holds the member name, which was set to {name:?} at \
+                 startup: use another key"
+            );
+        }
     }
 
     /// Returns the published name of this node, if it has one.

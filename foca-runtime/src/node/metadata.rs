@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::config::stall_threshold;
 use crate::metadata::codec::{Encoded, ValueDecoder};
-use crate::metadata::tags::LocalMetadata;
+use crate::metadata::tags::{LocalMetadata, NAME};
 use crate::node::Node;
 use crate::node::leave::Stage;
 use crate::node::rollback::RollbackDetector;
@@ -57,6 +57,20 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
         let tags = tags.collect();
         self.update_local_meta(now, |own| own.tags = tags)
+    }
+
+    /// Sets or removes tags. See [`Handle::update_tags`](crate::Handle::update_tags).
+    pub(crate) fn update_tags(
+        &mut self,
+        now: Instant,
+        changes: Vec<(String, Option<String>)>,
+    ) -> Result<(), MetaError> {
+        let removes_name = changes.contains(&(NAME.to_owned(), None));
+        self.update_local_meta(now, |own| own.update_tags(changes))?;
+        if removes_name {
+            self.extension.warn_if_name_is_fixed(now);
+        }
+        Ok(())
     }
 
     /// Applies `change` to the local metadata and publishes the result.
