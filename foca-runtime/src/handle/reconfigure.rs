@@ -92,11 +92,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Fails, without changing anything, if the secret is invalid.
     pub fn set_secret(&self, secret: impl Into<Secret>) -> Result<(), SecretError> {
         let cluster = self.with_node(|node| node.encryption().cluster);
-        let secret = secret.into();
-        let keys = secret.keys(cluster)?;
-        let has_pem_header = secret.has_pem_header();
+        // Passphrases are slow to derive, so do that outside the node lock.
+        let secret = secret.into().prepare(cluster)?;
         self.shared()
-            .command(|state, now| state.engine.node.set_keys(now, keys, has_pem_header))
+            .command(|state, now| state.engine.node.set_secret(now, secret))
     }
 
     /// Returns the keys of the [`secret`](crate::NodeConfig::secret) in order, each with the number

@@ -17,7 +17,7 @@ mod slow_network;
 use std::fmt;
 use std::time::SystemTime;
 
-use foca_codec::{KeyUse, SealingKey};
+use foca_codec::KeyUse;
 use foca_core::{
     Accepted, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Evidence, Foca,
     IdentityError, Instant, Member, NoBroadcasts, Reject, RoundTrip, Setup, Stats, Status, Unsent,
@@ -301,19 +301,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     ) -> Result<(), SecretError> {
         let secret = secret.into();
         let keys = secret.keys(self.encryption.cluster)?;
-        self.set_keys(now, keys, secret.has_pem_header())
-    }
-
-    pub(crate) fn set_keys(
-        &mut self,
-        now: Instant,
-        keys: Vec<SealingKey>,
-        has_pem_header: bool,
-    ) -> Result<(), SecretError> {
         let sealed = self.encryption.seal_with(now, keys)?;
         self.foca.set_envelope(SharedEnvelope::new(&sealed))?;
         self.encryption.replace(sealed);
-        self.encryption.has_pem_header = has_pem_header;
+        self.encryption.has_pem_header = secret.has_pem_header();
         Ok(())
     }
 
