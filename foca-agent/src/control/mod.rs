@@ -17,7 +17,7 @@ mod socket;
 
 use std::io;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use foca_http::{Limits, StatusService, serve};
 use tokio::task::spawn_blocking;
@@ -46,10 +46,8 @@ pub(crate) const BODY_BYTES_MAX: usize = 65_536;
 /// A control socket that is not yet served.
 pub(crate) enum Control {
     Bound {
-        socket: Socket,
-        /// The default directory that holds the socket, or `None` if `--control` gave the path. The
-        /// agent recreates this directory if it disappears.
-        default_directory: Option<Directory>,
+        path: PathBuf,
+        listener: Listener,
     },
     /// No default directory is usable yet.
     Missing {
@@ -64,19 +62,15 @@ impl Control {
     /// Failing to bind an explicit `--control` path is an error. Failing to bind the default path
     /// is a fault until a retry succeeds.
     pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Option<Self>, Failure> {
-        Ok(match &options.control {
-            Some(path) if path.as_os_str() == DISABLED => None,
-            Some(path) => Some(Self::Bound {
-                socket: Socket::bind(path).map_err(|error| control_error(path, error))?,
-                default_directory: None,
+        Ok(Some(match &options.control {
+            Some(path) if path.as_os_str() == DISABLED => return Ok(None),
+            Some(path) => Self::bind_at(path, None).map_err(|error| control_error(path, error))?,
+            None => Self::bind_default(bound).unwrap_or_else(|problem| {
+                warn!("{problem}");
+                let _fault = raise("control_socket", problem);
+                Self::Missing { bound, _fault }
             }),
-            None => Some(
-                Self::bind_default(bound).unwrap_or_else(|problem| Self::Missing {
-                    bound,
-                    _fault: report_missing(problem),
-                }),
-            ),
-        })
+        }))
     }
 
     fn bind_default(bound: SocketAddr) -> Result<Self, String> {
@@ -85,13 +79,17 @@ impl Control {
 
     fn bind_in(directory: &Directory, bound: SocketAddr) -> io::Result<Self> {
         directory.create()?;
-        let bind = |name: String| Socket::bind(&directory.path().join(name));
+        let bind = |name: String| Self::bind_at(&directory.path().join(name), Some(directory));
         // Another agent may use the same port on a different IP address.
-        let socket = bind(format!("agent-{}.sock", bound.port()))
-            .or_else(|_| bind(format!("agent-{bound}.sock")))?;
+        bind(format!("agent-{}.sock", bound.port()))
+            .or_else(|_| bind(format!("agent-{bound}.sock")))
+    }
+
+    /// The listener recreates `default_directory` if it disappears.
+    fn bind_at(path: &Path, default_directory: Option<&Directory>) -> io::Result<Self> {
         Ok(Self::Bound {
-            socket,
-            default_directory: Some(directory.clone()),
+            listener: Listener::new(Socket::bind(path)?, default_directory.cloned())?,
+            path: path.to_owned(),
         })
     }
 
@@ -117,19 +115,16 @@ impl Control {
 
     pub(crate) fn path(&self) -> Option<&Path> {
         match self {
-            Self::Bound { socket, .. } => Some(socket.path()),
+            Self::Bound { path, .. } => Some(path),
             Self::Missing { .. } => None,
         }
     }
 
-    /// Returns the socket and its default directory, retrying while there is none.
-    async fn into_bound(mut self) -> (Socket, Option<Directory>) {
+    /// Returns the socket's path and listener, retrying while there is none.
+    async fn into_bound(mut self) -> (PathBuf, Listener) {
         loop {
             let bound = match self {
-                Self::Bound {
-                    socket,
-                    default_directory,
-                } => return (socket, default_directory),
+                Self::Bound { path, listener } => return (path, listener),
                 Self::Missing { bound, .. } => bound,
             };
             sleep(CHECK_INTERVAL).await;
@@ -141,15 +136,7 @@ impl Control {
 
     /// Serves requests until the future is dropped.
     pub(crate) async fn serve(self, service: StatusService, context: Context) {
-        let (socket, default_directory) = self.into_bound().await;
-        let path = socket.path().to_owned();
-        let listener = match Listener::new(socket, default_directory) {
-            Ok(listener) => listener,
-            Err(error) => {
-                let _fault = report_missing(format!("cannot serve the control socket: {error}"));
-                return std::future::pending().await;
-            }
-        };
+        let (path, listener) = self.into_bound().await;
         let _link = PidLink::create(&path);
         info!("control socket at {}", path.display());
         let mut limits = Limits::default();
@@ -182,10 +169,4 @@ fn in_default_directory<T>(attempt: impl Fn(&Directory) -> io::Result<T>) -> Res
         "no control socket, so `foca-agent members` and similar will fail: {problems}set a socket \
          path with --control PATH"
     ))
-}
-
-/// Warns that the agent runs without a control socket.
-fn report_missing(message: String) -> RaisedFault {
-    warn!("{message}");
-    raise("control_socket", message)
 }
