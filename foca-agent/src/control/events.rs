@@ -133,8 +133,13 @@ fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
         .view()
         .roster()
         .filter(|member| matches_member(&selector, member));
-    let (active, departed): (Vec<_>, Vec<_>) =
+    let (active, mut departed): (Vec<_>, Vec<_>) =
         matching.partition(|member| member.state.is_active());
+    if active.is_empty() && departed.is_empty() {
+        // A saved peer can be forgotten before it is reported as missing.
+        departed = handle.expected_members();
+        departed.retain(|member| matches_member(&selector, member));
+    }
     let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
     match (&departed[..], addr) {
         ([_], _) => Ok(Removal::new(departed)),

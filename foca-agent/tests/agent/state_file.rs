@@ -109,9 +109,12 @@ fn active_peer_stays_saved_across_restarts_until_it_is_forgotten() {
     assert_eq!(saved["active"][0]["tags"], tags);
     peer.kill();
     assert_eq!(run(&[], "info")["active"], saved["active"]);
-    let saved = run(&[], &format!("forget {}", peer.addr));
-    assert_eq!(
-        (&saved["active"], &saved["down"]),
-        (&Value::Null, &json!([]))
-    );
+    for selector in ["db3", &peer.addr.to_string()] {
+        fs::write(&path, saved.to_string()).expect("a file");
+        let saved = run(&[], &format!("forget {selector}"));
+        assert_eq!(
+            (&saved["active"], &saved["down"]),
+            (&Value::Null, &json!([]))
+        );
+    }
 }
