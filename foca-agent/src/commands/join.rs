@@ -42,7 +42,7 @@ fn describe(report: &SeedReport) -> String {
         JoinStatus::Local => "this agent itself",
         JoinStatus::Unresolved => "the name has no usable address",
         JoinStatus::NoAnswer => {
-            "no answer: out of reach, or another secret, --cluster or --transport"
+            "no answer: out of reach, or another port, secret, --cluster or --transport"
         }
     };
     format!("{}: {status}\n", report.seed)

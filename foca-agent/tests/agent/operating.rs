@@ -111,6 +111,7 @@ fn join_fails_if_no_seed_responds() {
     let addr = silent.local_addr().expect("an address");
     let (code, text, error) = cli_output(&socket, &format!("join {addr}"));
     assert!(text.starts_with(&format!("{addr}: no answer")), "{text}");
+    assert!(text.contains("another port"), "{text}");
     assert!(code == 1 && error.contains("no seed responded"), "{error}");
     let (code, error) = cli(&socket, "join 127.0.0.1:0");
     assert!(code == 3 && error.contains("port 0"), "{error}");
