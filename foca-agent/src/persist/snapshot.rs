@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::args::RETENTION_DEFAULT;
 use crate::metrics::STATE_TAGS_OMITTED;
-use crate::tags::parse::{LENGTHS_BYTES, NAME, Tags};
+use crate::tags::parse::{NAME, Tags, tag_bytes};
 use crate::util::time::{UNIX_SECONDS_MAX, unix_seconds};
 
 /// Minimum interval between writes of the state file that are caused by membership changes.
@@ -199,9 +199,8 @@ fn sample_peers(view: &View) -> Vec<Arc<MemberView>> {
 impl Active {
     fn from_member(member: &MemberView) -> Self {
         let mut tags = member.tags().clone();
-        let size = |(key, value): (&String, &String)| key.len() + value.len() + LENGTHS_BYTES;
-        if tags.iter().map(size).sum::<usize>() > ACTIVE_TAGS_BYTES_MAX {
-            tags.retain(|key, value| key == NAME && size((key, value)) <= ACTIVE_TAGS_BYTES_MAX);
+        if tags.iter().map(tag_bytes).sum::<usize>() > ACTIVE_TAGS_BYTES_MAX {
+            tags.retain(|key, value| key == NAME && value.len() <= ACTIVE_TAGS_BYTES_MAX);
             STATE_TAGS_OMITTED.add(1);
         }
         Self {

@@ -25,7 +25,12 @@ const TAGS_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
 /// Maximum number of bytes that the two length prefixes of a tag, for its key and its value, take
 /// when encoded.
-pub(crate) const LENGTHS_BYTES: usize = 6;
+const LENGTHS_BYTES: usize = 6;
+
+/// Returns the maximum size of a tag when encoded.
+pub(crate) fn tag_bytes((key, value): (&String, &String)) -> usize {
+    key.len() + value.len() + LENGTHS_BYTES
+}
 
 /// Parses `KEY=VALUE`.
 pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
@@ -97,10 +102,7 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
         }
     }
     tags.extend(from_args);
-    let lengths = tags
-        .iter()
-        .map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES);
-    if lengths.sum::<usize>() + LENGTHS_BYTES > VALUE_BYTES_MAX {
+    if tags.iter().map(tag_bytes).sum::<usize>() + LENGTHS_BYTES > VALUE_BYTES_MAX {
         return Err(Failure::Tags(
             "the tags exceed the total limit of 64 KiB".to_owned(),
         ));
