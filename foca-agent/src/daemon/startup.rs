@@ -15,6 +15,7 @@ use crate::persist::snapshot_load::{self as state_file, OnDamage};
 use crate::tags::overrides::Layers;
 use crate::tags::parse::{NAME, Tags};
 use crate::util::member_names::parse_name;
+use crate::util::near_miss::has_variable;
 
 /// Environment variable that names the agent if neither `--name` nor a `name` tag does. It is not a
 /// flag because earlier versions, run from the same service unit, would reject an unknown flag.
@@ -97,6 +98,9 @@ impl Startup {
 /// returns the current host name, because cloud-init or DHCP may have changed it since.
 fn default_name() -> Option<String> {
     let name = env::var(DEFAULT_NAME_VAR).ok()?;
+    if has_variable(&name) {
+        warn!("{DEFAULT_NAME_VAR} {name:?} is taken literally: in a systemd unit, write %H");
+    }
     match env::var(UNIT_HOST_VAR).is_ok_and(|host| host == name) {
         true => Some(fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or(name)),
         false => Some(name),

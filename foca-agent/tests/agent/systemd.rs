@@ -214,6 +214,19 @@ fn unit_uses_the_current_host_name_unless_overridden() {
 }
 
 #[test]
+fn variable_in_the_default_name_causes_a_warning() {
+    let directory = directory("unit-variable");
+    for (default, has_warning) in [("${HOSTNAME}", true), ("db1", false)] {
+        let mut check = check_as_unit(&directory, "");
+        check.env("FOCA_SECRET", "a long enough passphrase");
+        check.env("FOCA_DEFAULT_NAME", default);
+        let (code, text) = outcome(check);
+        assert_eq!(code, Some(0), "{text}");
+        assert_eq!(text.contains("is taken literally"), has_warning, "{text}");
+    }
+}
+
+#[test]
 fn unit_does_not_restart_after_a_mistake_in_the_config() {
     let directory = directory("unit-mistakes");
     for config in [
