@@ -125,7 +125,8 @@ fn pem_secret_is_a_fault_until_it_is_rotated_out() {
     );
 
     let (agent, socket) = cluster.start("a", &[secret, ["--http", "127.0.0.1:0"]].concat());
-    for step in [format!("{key}{pem}"), key] {
+    let header = pem.lines().next().expect("a line");
+    for step in [format!("{key}{header}"), key] {
         wait_for_faults(&agent, &["public_secret"]);
         assert!(fault_lines(&socket)[0].contains("Change the secret"));
         fs::write(&path, step).expect("a file");
