@@ -250,6 +250,10 @@ impl<'a> Cluster<'a> {
 
     /// Updates the metadata tags of the process on `host`, and increments its `version` tag.
     pub(super) fn retag(&mut self, host: u16, is_candidate: bool) {
+        // A member must join before it matches the filter, or peers take it for version 0.1.0.
+        if is_candidate {
+            self.join_elections(host);
+        }
         let now = self.now();
         let process = &self.processes[&host];
         let version = process.replaced_at.len() + 1;
@@ -279,9 +283,6 @@ impl<'a> Cluster<'a> {
                 process.bulk = bulk;
             }
         });
-        if is_candidate {
-            self.join_elections(host);
-        }
     }
 
     /// Returns a process's tags. Those that change with each `version` are at both ends of the
@@ -472,4 +473,41 @@ fn letters(seed: u64, len: usize) -> String {
     (0..len)
         .map(|_| char::from(b'a' + rng.below(26) as u8))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::Selection;
+    use crate::check::runtime::plan;
+
+    #[test]
+    fn late_candidate_is_not_mistaken_for_a_member_without_election_records() {
+        let mut plan = plan(0, 3, &Selection::default());
+        plan.features.clear();
+        let mut world = World::draw(&plan, false);
+        world.elections.truncate(1);
+        world.elections[MAIN].hosts = vec![0, 1];
+        world.elections[MAIN].quorum = 1;
+        let mut cluster = Cluster::new(&plan, world);
+        // The peer has to fetch the tags, so a record that follows them arrives later.
+        cluster.padding = 3_000;
+        let read_for = |cluster: &mut Cluster<'_>, millis| {
+            for _ in 0..millis {
+                let until = cluster.now() + Duration::from_millis(1);
+                cluster.network.run_until(until);
+                cluster.call(0, |process, _| process.jobs[&MAIN].election.leader());
+            }
+        };
+        cluster.start(0);
+        read_for(&mut cluster, 100);
+        cluster.start_with(1, vec![cluster.addr(0)], false);
+        read_for(&mut cluster, 12_000);
+        cluster.call(0, |process, _| process.step_down());
+        read_for(&mut cluster, 3_000);
+        let identity = cluster.processes[&0].node.identity();
+        cluster.retag(1, true);
+        read_for(&mut cluster, 1_000);
+        assert_eq!(cluster.processes[&0].node.identity(), identity);
+    }
 }

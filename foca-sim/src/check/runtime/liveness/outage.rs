@@ -94,8 +94,37 @@ impl Outage {
         near.retain(|host| !self.restarted.contains(host) && !self.paused.contains(host));
         let needed = match election.has_majority_quorum() {
             true => election.quorum,
-            false => election.hosts.len(),
+            false if self.partitioned.is_empty() => election.hosts.len(),
+            // After healing, the other side's gossip can get it declared down, and so demoted.
+            false => return false,
         };
         near.contains(&leader) && election.count(&near) >= needed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::Selection;
+    use crate::check::runtime::plan;
+    use crate::check::runtime::world::World;
+
+    #[test]
+    fn only_a_majority_quorum_must_outlast_a_partition() {
+        let plan = plan(0, 3, &Selection::default());
+        let cluster = Cluster::new(&plan, World::draw(&plan, false));
+        let spares = |outage: &Outage| {
+            let hosts = || vec![0, 1];
+            let elections = [1, 2].map(|quorum| Electorate {
+                hosts: hosts(),
+                quorum,
+            });
+            elections.map(|election| outage.spares(&cluster, &election, 0))
+        };
+        let mut outage = Outage::default();
+        outage.paused.push(2);
+        assert_eq!(spares(&outage), [true, true]);
+        outage.partitioned.push(2);
+        assert_eq!(spares(&outage), [false, true]);
     }
 }
