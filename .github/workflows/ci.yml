@@ -1,4 +1,4 @@
-# What the gate, `.ci/run`, does not check. Nothing is published; see RELEASING.md.
+# Runs the gate, `.ci/run`, and builds the release files. Nothing is published; see RELEASING.md.
 name: CI
 
 on:
@@ -14,110 +14,186 @@ on:
 permissions:
   contents: read
 
+# A push to a pull request cancels its previous run.
+concurrency:
+  group: ${{ github.event.pull_request.number || github.run_id }}
+  cancel-in-progress: true
+
 defaults:
   run:
     shell: bash
 
 env:
   CARGO_INCREMENTAL: 0
+  # Also in the image of `gate`. The other release tools are pinned in ci/find-tool.
+  RUST_VERSION: 1.95.0
+  IS_RELEASE: ${{ github.ref_type == 'tag' || github.event_name == 'workflow_dispatch' }}
 
 jobs:
-  test:
+  gate:
+    name: gate (${{ matrix.name }})
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest, windows-latest]
-    runs-on: ${{ matrix.os }}
-    timeout-minutes: 45
+        # Steps that build the same crates share a job. ci/check-workflow rejects a missing step.
+        include:
+          - name: sources
+            run-steps: sizes imports deprecated strings protocol-rules format scripts workflows deny
+          - name: lint
+            run-steps: lint docs no-std
+          - name: test
+            run-steps: demo test no-rebuild long-tests image
+          - name: simulator
+            run-steps: test-workspace fingerprints runtime-check e2e-monitoring
+          - name: compatibility
+            run-steps: compat mixed-clusters semver
+          - name: python
+            run-steps: python sdist
+          - name: examples
+            run-steps: quic grpc firmware firmware-sizes
+          - name: toolchains
+            run-steps: msrv platforms min-tokio
+          - name: benchmarks
+            run-steps: benchmarks report stack
+          - name: cross
+            run-steps: dist processors
+          - name: publishing
+            run-steps: package publish
+          - name: fuzz
+            run-steps: fuzz
+    runs-on: ubuntu-24.04
+    # The gate installs Debian's packages, and needs root for namespaces and mounts.
+    container:
+      image: rust:1.95.0-bookworm
+      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
+    timeout-minutes: 60
+    env:
+      STEPS: ${{ matrix.run-steps }}
     steps:
-      - uses: actions/checkout@v4
-      - run: cargo run --locked demo
-      # With CI=true, tests fail instead of skipping where a Linux tool is missing.
-      - run: CI=false cargo test --locked --no-fail-fast
-      - run: CI=false cargo test --locked --no-fail-fast --package foca-runtime-smol
-
-  advisories:
-    runs-on: ubuntu-latest
-    timeout-minutes: 15
-    steps:
-      - uses: actions/checkout@v4
-      - run: cargo install --locked cargo-deny
-      - run: cargo deny check advisories
-
-  install:
-    runs-on: ubuntu-latest
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          # Cargo cannot fetch from a shallow clone.
+          # The compatibility checks build earlier releases.
           fetch-depth: 0
-      - run: ci/check-install
+          persist-credentials: false
+      - run: git config --system --add safe.directory '*'
+      - run: ci/check-workflow
+      - run: rustup component add clippy rustfmt
+      - name: Install micromamba, with which the gate installs actionlint and cargo-deny
+        if: matrix.name == 'sources'
+        uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          key: ${{ matrix.name }}
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      # The cache keeps the directories of tools without their files, which pip takes for packages.
+      - run: test ! -d target || find target -type d -empty -delete
+      - if: matrix.name == 'fuzz'
+        run: rustup toolchain install nightly --profile minimal && cargo install --locked cargo-fuzz@0.13.2
+      - name: Run the steps
+        run: |
+          # A release is checked against every earlier one, as with `--all`.
+          [ "$IS_RELEASE" = false ] || export FOCA_RELEASES=all
+          xargs .ci/run <<<"$STEPS"
 
-  release-checks:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v4
-      - run: .ci/run benchmarks report package
-
-  release:
-    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
-    needs: [test, advisories, install, release-checks]
+  # One job tests a system and builds its files, so that a failure holds back no other system.
+  system:
+    name: system (${{ matrix.os }})
     strategy:
       fail-fast: false
       matrix:
         include:
-          - { os: ubuntu-latest, target: x86_64-unknown-linux-gnu, wheel: true }
-          - { os: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu, wheel: true }
-          - { os: ubuntu-latest, target: armv7-unknown-linux-gnueabihf }
-          - { os: ubuntu-latest, target: x86_64-unknown-linux-musl }
+          # Unlike `gate`, without root. `linux-files` builds the files.
+          - { os: ubuntu-24.04 }
+          - { os: macos-26, target: aarch64-apple-darwin, wheel: true }
+          - { os: windows-2025, target: x86_64-pc-windows-msvc }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
+    env:
+      TARGET: ${{ matrix.target }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - run: rustup default "$RUST_VERSION"
+      # Release files are built without a cache.
+      - if: env.IS_RELEASE == 'false'
+        uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: cargo run --locked demo
+      # With CI=true, tests fail instead of skipping where a Linux tool is missing.
+      - run: CI=false cargo test --locked --no-fail-fast
+      - run: CI=false cargo test --locked --no-fail-fast --package foca-runtime-smol
+      - if: env.IS_RELEASE == 'true' && matrix.target
+        run: ci/dist "$TARGET" target/dist && target/"$TARGET"/release/foca-agent demo --plain
+      - if: env.IS_RELEASE == 'true' && matrix.wheel
+        run: ci/dist-python wheel target/dist
+      - if: env.IS_RELEASE == 'true' && matrix.target
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: ${{ matrix.target }}
+          path: target/dist
+          if-no-files-found: error
+
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - run: rustup default "$RUST_VERSION"
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: cargo install --locked cargo-deny@0.22.3
+      - run: cargo deny check advisories
+
+  install:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          # Cargo cannot fetch from a shallow clone.
+          fetch-depth: 0
+      # With the image's Rust, which is as recent as that of most users.
+      - run: ci/check-install
+
+  linux-files:
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
+    needs: [gate, install]
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { os: ubuntu-24.04, target: x86_64-unknown-linux-gnu, python: wheel sdist }
+          - { os: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu, python: wheel }
+          - { os: ubuntu-24.04, target: armv7-unknown-linux-gnueabihf }
+          - { os: ubuntu-24.04, target: x86_64-unknown-linux-musl }
           - { os: ubuntu-24.04-arm, target: aarch64-unknown-linux-musl }
-          - { os: macos-latest, target: aarch64-apple-darwin, wheel: true }
-          - { os: windows-latest, target: x86_64-pc-windows-msvc }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     env:
       TARGET: ${{ matrix.target }}
+      PYTHON_FILES: ${{ matrix.python }}
     steps:
-      - uses: actions/checkout@v4
-      - run: ci/dist "$TARGET" dist
-      - name: Run the demo
-        # `run-release` runs the files for Linux.
-        if: runner.os != 'Linux'
-        run: target/"$TARGET"/release/foca-agent demo --plain
-      - name: Build the wheel
-        if: matrix.wheel
-        uses: PyO3/maturin-action@v1
-        with:
-          args: --release --locked --manifest-path foca-python/Cargo.toml --out dist
-          manylinux: auto
-      - uses: actions/upload-artifact@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - run: rustup default "$RUST_VERSION"
+      - run: ci/dist "$TARGET" target/dist
+      - run: for kind in $PYTHON_FILES; do ci/dist-python "$kind" target/dist; done
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: ${{ matrix.target }}
-          path: dist
+          path: target/dist
           if-no-files-found: error
 
-  sdist:
-    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-latest
+  run-linux-files:
+    needs: linux-files
+    runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
-      - run: ci/sdist dist
-      - uses: actions/upload-artifact@v4
-        with:
-          name: sdist
-          path: dist
-          if-no-files-found: error
-
-  run-release:
-    needs: release
-    runs-on: ubuntu-latest
-    timeout-minutes: 15
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           pattern: "*-linux-*"
           merge-multiple: true
