@@ -285,7 +285,7 @@ mod tests {
             "the job is still running"
         );
         let script =
-            r#"test "$(wc -c)" = 1000000; e=$?; yes | head -c 9999 >&2; echo end >&2; exit $e"#;
+            r#"test $(wc -c) -eq 1000000; e=$?; yes | head -c 9999 >&2; echo end >&2; exit $e"#;
         let output = shell(script, &input, TEN_SECONDS).await;
         assert_eq!((output.code, output.stderr.len()), (0, STDERR_BYTES_MAX));
         assert!(output.stderr.ends_with(b"end\n"));
