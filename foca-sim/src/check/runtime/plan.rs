@@ -73,7 +73,7 @@ pub fn plan_with(config: Config, seed: u64, nodes_max: u16, selection: &Selectio
     plan
 }
 
-/// Returns the longest round trip that `docs/OPERATING.md` allows for a preset.
+/// Returns the round-trip limit for elections that `docs/OPERATING.md` gives a preset.
 pub(super) fn round_trip_max(config: &Config) -> Duration {
     Duration::from_millis(if config.probe_period.as_secs() == 0 {
         40
