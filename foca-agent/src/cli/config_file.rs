@@ -702,6 +702,7 @@ mod tests {
         }
     }
 
+    #[cfg(unix)]
     #[test]
     fn line_endings_do_not_change_a_handler() {
         let text = "[[handler]]\nrun = \"\"\"\ncat >members.tsv\nprintf '\\r'\n\"\"\"\n";
