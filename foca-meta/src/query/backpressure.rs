@@ -38,11 +38,8 @@ impl<A: Clone + Ord> BusyPeers<A> {
     }
 
     pub(super) fn insert(&mut self, peer: &A, query: Position) {
-        self.0
-            .entry(peer.clone())
-            .or_default()
-            .queries
-            .insert(query);
+        let queue = self.0.entry(peer.clone()).or_default();
+        queue.queries.insert(query);
     }
 
     pub(super) fn remove(&mut self, peer: &A, query: Position) {

@@ -31,7 +31,7 @@ impl<I: Addressable> Diagnostics<I> {
             rejects: RejectLog::new(),
             name_conflict: NameConflict::new(now),
             slow_network: SlowNetwork::default(),
-            overload: OverloadLog::new(now),
+            overload: OverloadLog::default(),
             suspicion_log: LogThrottle::default(),
         }
     }

@@ -65,19 +65,13 @@ struct Streak {
     log: LogThrottle,
 }
 
+#[derive(Default)]
 pub(super) struct OverloadLog {
     next_sample: Instant,
     streaks: [Streak; LIMITS.len()],
 }
 
 impl OverloadLog {
-    pub(super) fn new(now: Instant) -> Self {
-        Self {
-            next_sample: now,
-            streaks: Default::default(),
-        }
-    }
-
     /// Takes a sample if one is due. It needs no timer, because a node under load is not idle.
     pub(super) fn check(&mut self, now: Instant, stats: impl FnOnce() -> MetaStats) {
         if now < self.next_sample {

@@ -37,7 +37,7 @@ pub(crate) struct Departed<I: Identity> {
     left: Queue<I>,
     meta_bytes: usize,
     pub(super) names: Names,
-    /// `None` if no peers were saved, or once this node has met one that kept running.
+    /// `None` once this node has met one that kept running.
     pub(crate) expected: Option<Box<Expected<I>>>,
     /// The identities that the application forgot within [`FORGET_WINDOW`], and when. At most
     /// [`GONE_MAX`].
