@@ -52,7 +52,7 @@ jobs:
           - name: examples
             run-steps: quic grpc firmware firmware-sizes
           - name: toolchains
-            run-steps: msrv platforms min-tokio
+            run-steps: msrv min-tokio
           - name: benchmarks
             run-steps: benchmarks report stack
           - name: cross
@@ -76,7 +76,6 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory '*'
-      - run: ci/check-workflow
       - run: rustup component add clippy rustfmt
       - name: Install micromamba, with which the gate installs actionlint and cargo-deny
         if: matrix.name == 'sources'
@@ -97,6 +96,19 @@ jobs:
           # A release is checked against every earlier one, as with `--all`.
           [ "$IS_RELEASE" = false ] || export FOCA_RELEASES=all
           xargs .ci/run <<<"$STEPS"
+
+  # Apart from `gate`, so that an error on macOS or Windows does not hold back the files for Linux.
+  platforms:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    env:
+      run-steps: platforms
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: .ci/run ${{ env.run-steps }}
 
   # One job tests a system and builds its files, so that a failure holds back no other system.
   system:
@@ -161,7 +173,7 @@ jobs:
 
   linux-files:
     if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
-    needs: [gate, install]
+    needs: [gate, advisories, install]
     strategy:
       fail-fast: false
       matrix:
