@@ -72,7 +72,8 @@ def test_only_a_candidate_in_two_elections_is_warned(caplog: pytest.LogCaptureFi
         assert all(election.elected(timeout=20) for election in kept)
         deadline = time.monotonic() + 20
         while not warnings() and time.monotonic() < deadline:
-            assert election.leadership
+            # A node without peers has no timers, so only a read wakes it.
+            assert all(each.leadership for each in (election, *kept))
             time.sleep(0.1)
         time.sleep(1)
     assert warnings() == 1
