@@ -55,8 +55,6 @@ pub struct Meta<I: Identity> {
     outbox: Outbox<I>,
     mtu: PathMtu<I>,
     response_limit: ResponseLimit,
-    /// When the rate limit allows the next waiting response to a query.
-    responses_due: Instant,
     /// When a peer most recently reported a digest of its whole store that equalled ours.
     last_in_sync: Option<Instant>,
 }
@@ -79,7 +77,6 @@ impl<I: Identity> Meta<I> {
             outbox: Outbox::new(),
             mtu: PathMtu::new(),
             response_limit: ResponseLimit::new(settings.answers_bytes_per_second),
-            responses_due: Instant::MAX,
             last_in_sync: None,
             settings,
         };
@@ -278,8 +275,6 @@ impl<I: Identity> Meta<I> {
         self.mtu.handle_timeout(now, probe_interval, outbox);
         self.queries.send_due(now, outbox, foca);
         self.queries.incoming.handle_timeout(now);
-        // `poll_transmit` sets it again. It must not stay expired while the socket is blocked.
-        self.responses_due = Instant::MAX;
         replica.send_pulls(now, outbox, foca);
     }
 
@@ -292,7 +287,6 @@ impl<I: Identity> Meta<I> {
             self.events.log.due(),
             self.queries.outgoing.due(),
             self.queries.incoming.due(),
-            self.responses_due,
             self.flush.due(),
             self.mtu.due,
         ];
@@ -349,11 +343,9 @@ impl<I: Identity> Meta<I> {
         while self.queries.incoming.has_backlog() {
             let due = self.response_limit.query_deadline(now);
             if due > now {
-                self.replica.stats.answers_limited += u64::from(self.responses_due == Instant::MAX);
-                self.responses_due = due;
+                self.queries.incoming.delay_backlog(due);
                 return None;
             }
-            self.responses_due = Instant::MAX;
             let mut batch = self.queries.incoming.take_replies(now)?;
             let Some((to, len)) = self.write_datagram(now, &mut batch, foca, out) else {
                 self.replica.stats.answers_limited += batch.messages.len() as u64;

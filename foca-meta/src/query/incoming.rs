@@ -44,6 +44,8 @@ pub(crate) struct IncomingQueries<I: Identity> {
     unread: RoundRobin<I::Addr, UserQuery<I>>,
     /// Responses that wait for the rate limit.
     backlog: RoundRobin<I::Addr, Message>,
+    /// When the rate limit allows the next response, if it has delayed one.
+    backlog_due: Option<Instant>,
     /// The numbers of queries refused because of open queries, the cache, and the rate limit.
     pub(crate) too_many: u64,
     pub(crate) cache_full: u64,
@@ -58,6 +60,7 @@ impl<I: Identity> IncomingQueries<I> {
             seed,
             unread: RoundRobin::new(),
             backlog: RoundRobin::new(),
+            backlog_due: None,
             too_many: 0,
             cache_full: 0,
             limited: 0,
@@ -146,7 +149,11 @@ impl<I: Identity> IncomingQueries<I> {
         } else if !self.cache.admit(now, addr) {
             Some(&mut self.cache_full)
         } else if backlog.count() >= backlog_max {
-            Some(&mut self.limited)
+            // A burst also fills the backlog, before the next transmission.
+            Some(match self.backlog_due {
+                Some(_) => &mut self.limited,
+                None => &mut self.too_many,
+            })
         } else {
             None
         }
@@ -160,12 +167,20 @@ impl<I: Identity> IncomingQueries<I> {
         hasher.finish()
     }
 
-    pub(crate) const fn due(&self) -> Instant {
-        self.cache.sweep_at
+    pub(crate) fn due(&self) -> Instant {
+        let backlog_due = self.backlog_due.unwrap_or(Instant::MAX);
+        backlog_due.min(self.cache.sweep_at)
+    }
+
+    /// Records that the rate limit allows the next response only at `due`.
+    pub(crate) fn delay_backlog(&mut self, due: Instant) {
+        self.limited += u64::from(self.backlog_due.replace(due).is_none());
     }
 
     /// Drops what is left of the queries that have timed out.
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
+        // The next transmission sets it again. It must not stay expired while the socket is blocked.
+        self.backlog_due = None;
         if self.cache.sweep_at <= now {
             self.cache.sweep(now);
             let cache = &self.cache;
@@ -201,7 +216,8 @@ impl<I: Identity> IncomingQueries<I> {
         let limit = if is_refusal(&message) { 1 } else { 4 } * BACKLOG_MAX;
         match self.backlog.iter(addr).filter(is_alike).count() < limit {
             true => self.enqueue(addr, message),
-            false => self.limited += 1,
+            // A refusal has been counted under its own reason.
+            false => self.limited += u64::from(!is_refusal(&message)),
         }
     }
 
@@ -217,6 +233,7 @@ impl<I: Identity> IncomingQueries<I> {
 
     /// Takes the replies to the caller whose turn it is. Return the unsent ones with `requeue`.
     pub(crate) fn take_replies(&mut self, now: Instant) -> Option<Batch<I>> {
+        self.backlog_due = None;
         let (addr, mut messages) = self.backlog.pop()?;
         // Under overload, late responses would take all the bandwidth.
         let is_late = |number| time_left(&self.cache, now, &addr, number).is_zero();
@@ -296,5 +313,32 @@ mod tests {
         assert_eq!(receive(&verified, b"old"), None);
         assert_eq!(receive(&unverified, b"new"), Some(Reply::Retry));
         assert_eq!(receive(&unverified, b"old"), Some(Reply::Cached));
+    }
+
+    #[test]
+    fn burst_is_not_blamed_on_the_rate_limit() {
+        let mut incoming = IncomingQueries::new(1);
+        let addr = SocketAddr::from(([10, 0, 0, 1], 7946));
+        let receive = |incoming: &mut IncomingQueries<_>, number| {
+            let query = Query {
+                number,
+                millis: 1_000,
+                name: "load",
+                payload: b"",
+            };
+            let reply = incoming.receive(Instant::ZERO, &Peer::unsolicited(addr), query, false);
+            match reply {
+                Some(reply) => incoming.reply(&addr, number, reply),
+                None => {
+                    let query = incoming.pop(Instant::ZERO).expect("a query");
+                    incoming.respond(&query, Response::NoHandler);
+                }
+            }
+        };
+        (0..100).for_each(|number| receive(&mut incoming, number));
+        assert_eq!((incoming.too_many, incoming.limited), (68, 0));
+        incoming.delay_backlog(Instant::from_micros(1));
+        receive(&mut incoming, 100);
+        assert_eq!((incoming.too_many, incoming.limited), (68, 2));
     }
 }
