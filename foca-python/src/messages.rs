@@ -191,9 +191,10 @@ impl Text {
     }
 }
 
-/// An outgoing query that awaits its response.
+/// An outgoing query that awaits its response. It frees its file descriptors when it ends, because
+/// the traceback of an error keeps it alive.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct PendingQuery(Pollable<Result<Vec<u8>, QueryError>>);
+pub(crate) struct PendingQuery(Option<Pollable<Result<Vec<u8>, QueryError>>>);
 
 impl PendingQuery {
     pub(crate) fn new(
@@ -206,7 +207,8 @@ impl PendingQuery {
         let id = id.ok_or_else(|| raised(QueryError::Down))?;
         let node = node.clone();
         let mut answer = Box::pin(async move { node.query(&id, &name, &payload, within).await });
-        Pollable::new(lifecycle, move |cx| answer.as_mut().poll(cx)).map(Self)
+        let pending = Pollable::new(lifecycle, move |cx| answer.as_mut().poll(cx))?;
+        Ok(Self(Some(pending)))
     }
 }
 
@@ -215,11 +217,13 @@ impl PendingQuery {
     /// Returns the response to the query, or `None` if it has not arrived yet. Must not be called
     /// again after it has returned the response.
     fn poll(&mut self) -> PyResult<Option<Vec<u8>>> {
-        self.0.poll()?.transpose().map_err(raised)
+        let result = self.0.as_mut().map_or(Ok(None), Pollable::poll)?;
+        self.0.take_if(|_| result.is_some());
+        result.transpose().map_err(raised)
     }
 
     fn fileno(&self) -> i32 {
-        self.0.fileno()
+        self.0.as_ref().map_or(-1, Pollable::fileno)
     }
 }
 

@@ -1,6 +1,7 @@
 """User events and queries."""
 
 import asyncio
+import os
 import threading
 import time
 
@@ -54,6 +55,18 @@ def test_queries_in_asyncio() -> None:
             with pytest.raises(UnansweredError, match="no handler"):
                 await other.query(one.addr, "load")
         await asyncio.wait_for(responder, 10)
+
+    asyncio.run(main())
+
+
+def test_kept_error_of_a_query_holds_no_file_descriptor() -> None:
+    async def main() -> None:
+        async with foca_cluster.join(ANY, profile="local") as node:
+            before = len(os.listdir("/dev/fd"))
+            queries = [node.query(node.addr, "load") for _ in range(50)]
+            errors = await asyncio.gather(*queries, return_exceptions=True)
+            assert all(isinstance(error, UnansweredError) for error in errors)
+            assert len(os.listdir("/dev/fd")) < before + 50
 
     asyncio.run(main())
 

@@ -209,11 +209,13 @@ class Node(RunningNode):
     ) -> bytes:
         """Send a query to a member, or to an address, and return the response.
 
-        Delivery is at most once. The query and the response are each limited to 1,024 bytes.
+        Delivery is at most once. The name and payload together are limited to 1,024 bytes, and so
+        is the response. A pending query uses two file descriptors.
 
         Raises:
-            TimeoutError: if no response arrives within ``timeout`` seconds.
+            TimeoutError: if the member is busy or does not respond for ``timeout`` seconds.
             UnansweredError: if the member has failed, is not active, or does not handle the query.
+                One that has failed meanwhile may have handled it.
             ValueError: if the query is too long.
 
         """

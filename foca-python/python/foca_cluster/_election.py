@@ -80,7 +80,8 @@ class BaseElection:
         """Report that the external store rejected a write because it has seen ``stored_token``.
 
         This node stops leading for the handover delay to learn whether another member has
-        taken over. If none has, it leads again with a greater token.
+        taken over. If none has, it leads again with a greater token. A ``stored_token`` below
+        the current token is stale and is ignored.
         """
         if isinstance(stored_token, bool) or not isinstance(stored_token, int):
             msg = f"stored_token must be the token in the store, not {stored_token!r}"
