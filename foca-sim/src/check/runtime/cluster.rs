@@ -477,37 +477,17 @@ fn letters(seed: u64, len: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::check::Selection;
-    use crate::check::runtime::plan;
+    use crate::check::runtime::{NODES_MAX, check, plan};
 
+    /// This run violates `handover` if a member matches the filter before it joins the election.
     #[test]
     fn late_candidate_is_not_mistaken_for_a_member_without_election_records() {
-        let mut plan = plan(0, 3, &Selection::default());
-        plan.features.clear();
-        let mut world = World::draw(&plan, false);
-        world.elections.truncate(1);
-        world.elections[MAIN].hosts = vec![0, 1];
-        world.elections[MAIN].quorum = 1;
-        let mut cluster = Cluster::new(&plan, world);
-        // The peer has to fetch the tags, so a record that follows them arrives later.
-        cluster.padding = 3_000;
-        let read_for = |cluster: &mut Cluster<'_>, millis| {
-            for _ in 0..millis {
-                let until = cluster.now() + Duration::from_millis(1);
-                cluster.network.run_until(until);
-                cluster.call(0, |process, _| process.jobs[&MAIN].election.leader());
-            }
+        let selection = Selection {
+            nodes: Some(4),
+            ..Selection::default()
         };
-        cluster.start(0);
-        read_for(&mut cluster, 100);
-        cluster.start_with(1, vec![cluster.addr(0)], false);
-        read_for(&mut cluster, 12_000);
-        cluster.call(0, |process, _| process.step_down());
-        read_for(&mut cluster, 3_000);
-        let identity = cluster.processes[&0].node.identity();
-        cluster.retag(1, true);
-        read_for(&mut cluster, 1_000);
-        assert_eq!(cluster.processes[&0].node.identity(), identity);
+        let outcome = check(&plan(82_000_220, NODES_MAX, &selection));
+        assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
     }
 }
