@@ -40,19 +40,19 @@ jobs:
           - name: sources
             run-steps: sizes imports deprecated strings protocol-rules format scripts workflows deny
           - name: lint
-            run-steps: lint docs no-std
+            run-steps: lint docs semver no-std min-tokio
           - name: test
             run-steps: demo test no-rebuild long-tests image
           - name: simulator
-            run-steps: test-workspace fingerprints runtime-check e2e-monitoring
+            run-steps: test-workspace mixed-clusters fingerprints runtime-check
           - name: compatibility
-            run-steps: compat mixed-clusters semver
+            run-steps: e2e-monitoring compat
           - name: python
             run-steps: python sdist
           - name: examples
             run-steps: quic grpc firmware firmware-sizes
           - name: toolchains
-            run-steps: msrv min-tokio
+            run-steps: msrv
           - name: benchmarks
             run-steps: benchmarks report stack
           - name: cross
