@@ -46,13 +46,16 @@ struct Response<A> {
 /// The `digest` field then holds the digest of the peer's whole store.
 const LISTING: usize = usize::MAX;
 
+/// The progress of testing the path to a peer with MTU probes.
+struct Probing<I> {
+    peer: Peer<I>,
+    sent: u8,
+    small_answered: u8,
+}
+
 enum State<I> {
     Normal,
-    Probing {
-        peer: Peer<I>,
-        sent: u8,
-        small_answered: u8,
-    },
+    Probing(Probing<I>),
     BlackHole,
 }
 
@@ -86,9 +89,7 @@ impl<I: Identity> PathMtu<I> {
     pub(crate) const fn excess(&self, room: usize) -> usize {
         match self.state {
             State::Normal => 0,
-            State::Probing { .. } | State::BlackHole => {
-                room.saturating_sub(FALLBACK_DATAGRAM_BYTES)
-            }
+            State::Probing(_) | State::BlackHole => room.saturating_sub(FALLBACK_DATAGRAM_BYTES),
         }
     }
 
@@ -125,30 +126,25 @@ impl<I: Identity> PathMtu<I> {
         }
         let to = from.id.addr().clone();
         if self.responses.contains(&Response { to, digest, offset }) {
-            self.state = State::Probing {
+            self.state = State::Probing(Probing {
                 peer: from.clone(),
                 sent: 0,
                 small_answered: 0,
-            };
+            });
             self.due = now;
         }
     }
 
     /// Handles a peer's listing of a hash range, which may be the response to an MTU probe.
     pub(crate) fn on_listing(&mut self, from: &I, range: Range) {
-        let State::Probing {
-            peer,
-            small_answered,
-            ..
-        } = &mut self.state
-        else {
+        let State::Probing(probing) = &mut self.state else {
             return;
         };
-        if peer.id != *from || range.first != range.last {
+        if probing.peer.id != *from || range.first != range.last {
             return;
         }
         if range.first == position(SMALL_PROBE) {
-            *small_answered = small_answered.saturating_add(1);
+            probing.small_answered = probing.small_answered.saturating_add(1);
         } else if range.first == position(LARGE_PROBE) {
             self.reset();
         }
@@ -164,23 +160,19 @@ impl<I: Identity> PathMtu<I> {
             return;
         }
         match &mut self.state {
-            State::Probing { peer, sent, .. } if *sent < PROBES => {
-                *sent += 1;
-                outbox.push(peer, Message::Check(SMALL_PROBE));
-                outbox.push(peer, Message::PaddedCheck(LARGE_PROBE));
+            State::Probing(probing) if probing.sent < PROBES => {
+                probing.sent += 1;
+                outbox.push(&probing.peer, Message::Check(SMALL_PROBE));
+                outbox.push(&probing.peer, Message::PaddedCheck(LARGE_PROBE));
                 self.due = now + interval;
             }
-            State::Probing {
-                peer,
-                small_answered,
-                ..
-            } if *small_answered >= PROBES / 2 => {
-                self.unreported = Some(peer.id.addr().clone());
+            State::Probing(probing) if probing.small_answered >= PROBES / 2 => {
+                self.unreported = Some(probing.peer.id.addr().clone());
                 self.black_holes += 1;
                 self.state = State::BlackHole;
                 self.due = now + FALLBACK_TIME;
             }
-            State::Normal | State::Probing { .. } | State::BlackHole => self.reset(),
+            State::Normal | State::Probing(_) | State::BlackHole => self.reset(),
         }
     }
 
