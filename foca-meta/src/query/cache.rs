@@ -146,6 +146,12 @@ impl<I: Identity> ResponseCache<I> {
         self.callers.get(addr)?.entries.get(&number)
     }
 
+    /// Returns the time until the caller of a query times out.
+    pub(super) fn time_left(&self, now: Instant, addr: &I::Addr, number: u32) -> Duration {
+        let entry = self.get(addr, number);
+        entry.map_or(Duration::ZERO, |entry| entry.deadline.duration_since(now))
+    }
+
     /// Returns whether a query is a retransmission of a cached one, and records that.
     pub(super) fn refresh(
         &mut self,

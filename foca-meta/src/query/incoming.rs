@@ -185,7 +185,7 @@ impl<I: Identity> IncomingQueries<I> {
             self.cache.sweep(now);
             let cache = &self.cache;
             self.unread
-                .retain(|addr, query| !time_left(cache, now, addr, query.number).is_zero());
+                .retain(|addr, query| !cache.time_left(now, addr, query.number).is_zero());
             self.backlog.retain(|addr, _| cache.caller(addr).is_some());
         }
     }
@@ -236,7 +236,7 @@ impl<I: Identity> IncomingQueries<I> {
         self.backlog_due = None;
         let (addr, mut messages) = self.backlog.pop()?;
         // Under overload, late responses would take all the bandwidth.
-        let is_late = |number| time_left(&self.cache, now, &addr, number).is_zero();
+        let is_late = |number| self.cache.time_left(now, &addr, number).is_zero();
         messages
             .retain(|reply| !matches!(*reply, Message::Response(n, Reply::Cached) if is_late(n)));
         let to = self.cache.caller(&addr)?.peer.clone();
@@ -264,23 +264,12 @@ impl<I: Identity> IncomingQueries<I> {
             let (addr, mut queries) = self.unread.pop()?;
             let mut query = queries.pop_front()?;
             self.unread.requeue(&addr, queries);
-            query.within = time_left(&self.cache, now, &addr, query.number);
+            query.within = self.cache.time_left(now, &addr, query.number);
             if !query.within.is_zero() {
                 return Some(query);
             }
         }
     }
-}
-
-/// Returns the time until the caller of a query times out.
-fn time_left<I: Identity>(
-    cache: &ResponseCache<I>,
-    now: Instant,
-    addr: &I::Addr,
-    number: u32,
-) -> Duration {
-    let entry = cache.get(addr, number);
-    entry.map_or(Duration::ZERO, |entry| entry.deadline.duration_since(now))
 }
 
 const fn is_refusal(message: &Message) -> bool {
