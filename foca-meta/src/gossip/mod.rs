@@ -220,7 +220,7 @@ impl<I: Identity> Replica<I> {
             let (key, offset) = (request.key, request.offset);
             let draw_peer = || Some(to_peer(foca.draw_extended()?, &self.store, foca.codec()));
             let Some(to) = request.to.or_else(draw_peer) else {
-                self.pulls.postpone(key, now + timeout);
+                self.pulls.postpone(key);
                 continue;
             };
             let stored = self.store.any(key).map(|item| item.version);

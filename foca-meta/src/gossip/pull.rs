@@ -291,8 +291,9 @@ impl<I: Clone + PartialEq> Pulls<I> {
         Some(pull)
     }
 
-    /// Retries a pull at `due`, because no peer is available now.
-    pub(crate) fn postpone(&mut self, key: Key, due: Instant) {
+    /// Takes back the request that `next_request` has just returned, because no peer is available
+    /// now. It is retried when it would have timed out.
+    pub(crate) fn postpone(&mut self, key: Key) {
         let Some(pull) = self.all.get_mut(&key) else {
             return;
         };
@@ -303,8 +304,6 @@ impl<I: Clone + PartialEq> Pulls<I> {
         }
         self.expected -= take(&mut pull.expected);
         pull.stage = Stage::Delayed;
-        pull.due = due;
-        self.next = self.next.min(due);
     }
 
     /// Adds a fragment, and returns the content once it is complete.
