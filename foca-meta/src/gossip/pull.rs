@@ -249,12 +249,10 @@ impl<I: Clone + PartialEq> Pulls<I> {
     pub(crate) fn next_request(&mut self, now: Instant, timeout: Duration) -> Option<Request<I>> {
         while !self.is_window_full() {
             let key = self.queue.pop_front()?;
-            let Some(pull) = self.all.get_mut(&key) else {
+            let pull = self.all.get_mut(&key);
+            let Some(pull) = pull.filter(|pull| pull.stage == Stage::Queued) else {
                 continue;
             };
-            if pull.stage != Stage::Queued {
-                continue;
-            }
             pull.attempts += 1;
             pull.stage = Stage::InFlight;
             pull.due = now + timeout;

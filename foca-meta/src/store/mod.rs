@@ -212,12 +212,10 @@ impl<I> Store<I> {
 
     /// Sets whether a stored value or event is offered to peers. Returns whether that changed.
     pub(crate) fn set_visible(&mut self, key: Key, is_visible: bool) -> bool {
-        let Some(slot) = self.slots.get_mut(&key) else {
+        let slot = self.slots.get_mut(&key);
+        let Some(slot) = slot.filter(|slot| slot.is_visible != is_visible) else {
             return false;
         };
-        if slot.is_visible == is_visible {
-            return false;
-        }
         slot.is_visible = is_visible;
         let item = self.items.get(slot.index);
         let sum = &mut self.sums[bucket(position(key))];

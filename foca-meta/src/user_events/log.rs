@@ -166,14 +166,11 @@ impl<I> EventLog<I> {
     /// Delivers the events that are due, and all that precede them in Lamport order.
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
         let mut due = self.held_back.iter().rev();
-        let Some(last) = due.find(|(_, (due, _))| *due <= now) else {
+        let Some((&last, _)) = due.find(|(_, (due, _))| *due <= now) else {
             return;
         };
-        let last = *last.0;
-        while let Some(first) = self
-            .held_back
-            .first_entry()
-            .filter(|entry| *entry.key() <= last)
+        while let Some(first) = self.held_back.first_entry()
+            && *first.key() <= last
         {
             let (order, (_, event)) = first.remove_entry();
             self.late += u64::from(order < self.delivered);
