@@ -134,8 +134,7 @@ impl Gossip {
         random: &mut Random,
         outbox: &mut Outbox<I>,
     ) -> bool {
-        let mut keys: Vec<Key> = Vec::new();
-        keys.extend(self.queue.drain(..self.len().min(ITEMS_PER_ROUND)));
+        let mut keys = Vec::from_iter(self.queue.drain(..self.len().min(ITEMS_PER_ROUND)));
         let mut new_keys = Vec::new();
         keys.retain(|key| {
             let Some(item) = store.get_mut(*key).filter(|item| item.rounds_left > 0) else {

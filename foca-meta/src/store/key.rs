@@ -48,9 +48,7 @@ impl Hashes {
     pub(crate) fn member_key<I: Identity>(&self, codec: &impl Codec<I>, addr: &I::Addr) -> Key {
         let mut bytes = [0; ADDR_BYTES_MAX];
         let len = codec.encode_addr(addr, &mut bytes).unwrap_or(0);
-        let mut hasher = self.keys;
-        hasher.write(&bytes[..len]);
-        hasher.finish() & !EVENT
+        self.keys.hash(&bytes[..len]) & !EVENT
     }
 
     /// Returns the key of an event. The payload is hashed too, because a restarted member may reuse
