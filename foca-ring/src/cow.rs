@@ -10,7 +10,7 @@ use alloc::sync::Arc;
 use core::fmt;
 use core::ops::Deref;
 #[cfg(target_has_atomic = "ptr")]
-use core::{any::Any, panic::AssertUnwindSafe};
+use core::{any::Any, panic::AssertUnwindSafe, panic::RefUnwindSafe};
 
 /// A value that is either owned, or shared with clones.
 #[derive(Clone)]
@@ -18,22 +18,12 @@ pub(crate) enum Cow<T> {
     Owned(Box<T>),
     #[cfg(target_has_atomic = "ptr")]
     Shared {
-        /// The shared value, which is always a `T` with its type erased. It can be marked unwind
-        /// safe, because the `Owned` variant already requires that `T` is unwind safe for the enum
-        /// to be.
-        value: Erased,
+        /// The shared value, which is always an `AssertUnwindSafe<T>` with its type erased. It can
+        /// be marked unwind safe, because the `Owned` variant already requires that `T` is unwind
+        /// safe for the enum to be.
+        value: Arc<dyn Any + Send + Sync + RefUnwindSafe>,
         downcast: fn(&dyn Any) -> Option<&T>,
     },
-}
-
-#[cfg(target_has_atomic = "ptr")]
-pub(crate) struct Erased(AssertUnwindSafe<Arc<dyn Any + Send + Sync>>);
-
-#[cfg(target_has_atomic = "ptr")]
-impl Clone for Erased {
-    fn clone(&self) -> Self {
-        Self(AssertUnwindSafe(Arc::clone(&self.0)))
-    }
 }
 
 impl<T> Cow<T> {
@@ -49,8 +39,8 @@ impl<T> Cow<T> {
     {
         match self {
             Self::Owned(value) => Self::Shared {
-                value: Erased(AssertUnwindSafe(Arc::new(*value))),
-                downcast: |value| value.downcast_ref(),
+                value: Arc::new(AssertUnwindSafe(*value)),
+                downcast: |value| Some(&value.downcast_ref::<AssertUnwindSafe<T>>()?.0),
             },
             Self::Shared { .. } => self,
         }
@@ -79,7 +69,7 @@ impl<T> Deref for Cow<T> {
         match self {
             Self::Owned(value) => value,
             #[cfg(target_has_atomic = "ptr")]
-            Self::Shared { value, downcast } => downcast(&**value.0).expect("the value is a `T`"),
+            Self::Shared { value, downcast } => downcast(&**value).expect("the value is a `T`"),
         }
     }
 }
