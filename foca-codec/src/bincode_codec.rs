@@ -7,7 +7,7 @@ use bincode::config::{self, Config, Configuration};
 use bincode::enc::write::Writer;
 use bincode::error::EncodeError;
 use serde::Serialize;
-use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer};
+use serde::de::DeserializeOwned;
 
 use crate::length_guard::Guard;
 use crate::serde_format::{Format, codec, expect};
@@ -72,10 +72,7 @@ impl<C: Config> Format for BincodeCodec<C> {
     }
 
     fn take<T: DeserializeOwned>(&self, input: &mut &[u8]) -> Option<T> {
-        let guarded = Guarded::<T> {
-            input_bytes: input.len(),
-            value: PhantomData,
-        };
+        let guarded = Guard::new(PhantomData::<T>, input.len());
         let decoded = bincode::serde::seed_decode_from_slice(guarded, input, self.0);
         let (value, length) = decoded.ok()?;
         *input = input.get(length..)?;
@@ -86,20 +83,6 @@ impl<C: Config> Format for BincodeCodec<C> {
         let mut expected = Expected(bytes);
         bincode::serde::encode_into_writer(value, &mut expected, self.0).is_ok()
             && expected.0.is_empty()
-    }
-}
-
-/// A seed that deserializes a `T` behind the length [`Guard`].
-struct Guarded<T> {
-    input_bytes: usize,
-    value: PhantomData<T>,
-}
-
-impl<'de, T: DeserializeOwned> DeserializeSeed<'de> for Guarded<T> {
-    type Value = T;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<T, D::Error> {
-        T::deserialize(Guard::new(deserializer, self.input_bytes))
     }
 }
 

@@ -24,7 +24,7 @@ pub(crate) struct Guard<T> {
 }
 
 impl<T> Guard<T> {
-    /// Wraps a deserializer whose input is `input_bytes` long.
+    /// Wraps a deserializer or seed whose input is `input_bytes` long.
     pub(crate) const fn new(inner: T, input_bytes: usize) -> Self {
         Self {
             inner,
