@@ -24,7 +24,7 @@ pub(crate) struct Guard<T> {
 }
 
 impl<T> Guard<T> {
-    /// Wraps a deserializer or seed whose input is `input_bytes` long.
+    /// Wraps a deserializer, accessor or seed whose input is `input_bytes` long.
     pub(crate) const fn new(inner: T, input_bytes: usize) -> Self {
         Self {
             inner,
@@ -34,10 +34,7 @@ impl<T> Guard<T> {
 
     /// Wraps `inner` in a guard with the same limit.
     const fn wrap<U>(&self, inner: U) -> Guard<U> {
-        Guard {
-            inner,
-            elements_max: self.elements_max,
-        }
+        Guard::new(inner, self.elements_max)
     }
 
     /// Rejects a claimed length that is missing or exceeds the size of the input.
@@ -262,15 +259,8 @@ impl<'de, A: EnumAccess<'de>> EnumAccess<'de> for Guard<A> {
         self,
         seed: S,
     ) -> Result<(S::Value, Self::Variant), A::Error> {
-        let elements_max = self.elements_max;
-        let (variant, inner) = self.inner.variant_seed(seed)?;
-        Ok((
-            variant,
-            Guard {
-                inner,
-                elements_max,
-            },
-        ))
+        let (variant, access) = self.inner.variant_seed(seed)?;
+        Ok((variant, Guard::new(access, self.elements_max)))
     }
 }
 
