@@ -48,9 +48,9 @@ impl<T> Guard<T> {
 
 /// Forwards the methods for scalar values, whose visitors need no guard.
 macro_rules! forward_scalars {
-    ($($method:ident as $target:ident),+ $(,)?) => {$(
+    ($($method:ident)+) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-            self.inner.$target(visitor)
+            self.inner.$method(visitor)
         }
     )+};
 }
@@ -59,28 +59,21 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
     type Error = D::Error;
 
     forward_scalars! {
-        deserialize_any as deserialize_any,
-        deserialize_bool as deserialize_bool,
-        deserialize_i8 as deserialize_i8,
-        deserialize_i16 as deserialize_i16,
-        deserialize_i32 as deserialize_i32,
-        deserialize_i64 as deserialize_i64,
-        deserialize_i128 as deserialize_i128,
-        deserialize_u8 as deserialize_u8,
-        deserialize_u16 as deserialize_u16,
-        deserialize_u32 as deserialize_u32,
-        deserialize_u64 as deserialize_u64,
-        deserialize_u128 as deserialize_u128,
-        deserialize_f32 as deserialize_f32,
-        deserialize_f64 as deserialize_f64,
-        deserialize_char as deserialize_char,
-        deserialize_str as deserialize_str,
-        deserialize_string as deserialize_str,
-        deserialize_bytes as deserialize_bytes,
-        deserialize_byte_buf as deserialize_bytes,
-        deserialize_unit as deserialize_unit,
-        deserialize_identifier as deserialize_identifier,
-        deserialize_ignored_any as deserialize_ignored_any,
+        deserialize_bool deserialize_char deserialize_f32 deserialize_f64 deserialize_unit
+        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_i128
+        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128
+        deserialize_str deserialize_bytes
+        deserialize_any deserialize_identifier deserialize_ignored_any
+    }
+
+    /// Requests a slice of the input, so that the claimed length is not allocated.
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.inner.deserialize_str(visitor)
+    }
+
+    /// Requests a slice of the input, so that the claimed length is not allocated.
+    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.inner.deserialize_bytes(visitor)
     }
 
     fn deserialize_unit_struct<V: Visitor<'de>>(
