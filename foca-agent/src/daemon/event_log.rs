@@ -6,7 +6,7 @@ use foca_http::EventSink;
 use foca_runtime_tokio::io::Instant as NodeInstant;
 use foca_runtime_tokio::{Event, LogThrottle, MemberView, NodeId, Update};
 use tokio::time::{Instant, sleep_until};
-use tracing::{Level, error, info, warn};
+use tracing::{error, info, warn};
 
 use crate::cli::args::LogFormat;
 use crate::util::member_names::{name, with_name};
@@ -39,12 +39,28 @@ impl EventLog {
     /// Logs an event about the local node, and ignores events about peers. [`Self::log_update`]
     /// logs those, because it knows the peers' names.
     pub(crate) fn log(&mut self, event: &Event<NodeId>) {
-        match describe(event) {
+        match event {
+            Event::MemberUp(_)
+            | Event::MemberSuspect(_)
+            | Event::MemberRefuted(_)
+            | Event::MemberDown(_)
+            | Event::MemberLeft(_)
+            | Event::Renamed { .. } => {}
             // Not rate limited: each occurs at most once and explains why the agent exits.
-            Some((Level::ERROR, line)) => error!("{line}"),
-            Some((Level::WARN, line)) if self.admit() => warn!("{line}"),
-            Some((Level::INFO, line)) if self.admit() => info!("{line}"),
-            Some(_) | None => {}
+            Event::Conflict(id) => error!("unresolvable address conflict: {id}"),
+            Event::Defunct => error!("permanently declared down"),
+            _ if !self.admit() => {}
+            Event::Joined => info!("joined the cluster"),
+            Event::Alone => info!("no other member is active"),
+            Event::Left => info!("left the cluster"),
+            Event::Renewed(id) => {
+                warn!("a peer knows a newer generation of this address: continuing as {id}");
+            }
+            Event::Lost(events) => warn!(
+                "{events} events were dropped: the member list is correct, but its history has gaps"
+            ),
+            // Variants added by later versions of the runtime.
+            other => info!("{other:?}"),
         }
     }
 
@@ -100,34 +116,6 @@ impl EventLog {
             );
         }
     }
-}
-
-fn describe(event: &Event<NodeId>) -> Option<(Level, String)> {
-    Some(match event {
-        Event::MemberUp(_)
-        | Event::MemberSuspect(_)
-        | Event::MemberRefuted(_)
-        | Event::MemberDown(_)
-        | Event::MemberLeft(_)
-        | Event::Renamed { .. } => return None,
-        Event::Joined => (Level::INFO, "joined the cluster".to_owned()),
-        Event::Alone => (Level::INFO, "no other member is active".to_owned()),
-        Event::Left => (Level::INFO, "left the cluster".to_owned()),
-        Event::Renewed(id) => (
-            Level::WARN,
-            format!("a peer knows a newer generation of this address: continuing as {id}"),
-        ),
-        Event::Conflict(id) => (Level::ERROR, format!("unresolvable address conflict: {id}")),
-        Event::Defunct => (Level::ERROR, "permanently declared down".to_owned()),
-        Event::Lost(events) => (
-            Level::WARN,
-            format!(
-                "{events} events were dropped: the member list is correct, but its history has gaps"
-            ),
-        ),
-        // Variants added by later versions of the runtime.
-        other => (Level::INFO, format!("{other:?}")),
-    })
 }
 
 #[cfg(test)]
