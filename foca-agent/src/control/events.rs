@@ -89,23 +89,14 @@ pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>,
 }
 
 pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
-    let request: ForgetRequest = parse_body(body)?;
-    let Removal { events, members } = match &request {
-        ForgetRequest {
-            member: Some(selector),
-            tag,
-            state: None,
-        } if tag.is_empty() => forget_one(handle, selector)?,
-        ForgetRequest {
-            member: None,
-            tag,
-            state,
-        } if !tag.is_empty() || state.is_some() => forget_matching(handle, tag, *state)?,
-        ForgetRequest { .. } => {
-            return Err(bad_request(
-                "bad_json",
-                "specify either `member`, or `tag` and `state`",
-            ));
+    let ForgetRequest { member, tag, state } = parse_body(body)?;
+    let has_filter = !tag.is_empty() || state.is_some();
+    let Removal { events, members } = match (member, has_filter) {
+        (Some(selector), false) => forget_one(handle, &selector)?,
+        (None, true) => forget_matching(handle, &tag, state)?,
+        (Some(_), true) | (None, false) => {
+            let message = "specify either `member`, or `tag` and `state`";
+            return Err(bad_request("bad_json", message));
         }
     };
     for event in &events {
