@@ -56,7 +56,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
         .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
     if secret.is_none() {
-        EncryptionPolicy::warn_if_unencrypted(options.plaintext, &options.run, bind);
+        policy.warn_if_unencrypted(&options.run, bind);
         #[cfg(unix)]
         if options.plaintext.is_none() {
             for handler in &options.handler {
@@ -65,16 +65,8 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
             }
         }
     }
-    let sealed = match (secret, policy.source()) {
-        (Some(secret), Some(source)) => {
-            let keys = secret.keys(policy.cluster());
-            let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
-            let ids: Vec<String> = keys.iter().map(|key| key.id().to_string()).collect();
-            format!("# key {}, from {source}\n", ids.join(", "))
-        }
-        _ => "# no secret: nothing is encrypted or authenticated\n".to_owned(),
-    };
-    let mut text = options.settings.to_toml(&startup.layers.configured) + &sealed;
+    let mut text = options.settings.to_toml(&startup.layers.configured);
+    text += &format!("# {}\n", policy.describe_keys(secret.as_ref())?);
     if let Some(addr) = advertised {
         text += &format!("# listens on {bind}, advertises {}\n", addr.ip());
     }

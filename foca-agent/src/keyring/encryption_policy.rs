@@ -58,24 +58,23 @@ impl EncryptionPolicy {
         })
     }
 
-    pub(crate) const fn source(&self) -> Option<&Source> {
-        self.source.as_ref()
-    }
-
-    pub(crate) const fn cluster(&self) -> ClusterTag {
-        self.cluster
+    /// Returns the IDs of the keys in `secret` and its source, for `--check`.
+    pub(crate) fn describe_keys(&self, secret: Option<&Secret>) -> Result<String, Failure> {
+        let (Some(secret), Some(source)) = (secret, &self.source) else {
+            return Ok("no secret: nothing is encrypted or authenticated".to_owned());
+        };
+        let keys = secret.keys(self.cluster);
+        let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
+        let ids: Vec<String> = keys.iter().map(|key| key.id().to_string()).collect();
+        Ok(format!("key {}, from {source}", ids.join(", ")))
     }
 
     /// Logs the risks of running without a secret, unless the socket is bound to loopback.
-    pub(crate) fn warn_if_unencrypted(
-        allowed_plaintext: Option<Allowed>,
-        options: &RunOptions,
-        bound: SocketAddr,
-    ) {
+    pub(crate) fn warn_if_unencrypted(&self, options: &RunOptions, bound: SocketAddr) {
         if bound.ip().is_loopback() {
             return;
         }
-        if allowed_plaintext.is_some() {
+        if self.allowed_plaintext.is_some() {
             info!("nothing is encrypted or authenticated, as --plaintext says");
         } else {
             warn!(
@@ -126,7 +125,7 @@ impl EncryptionPolicy {
         handle: &Handle,
     ) -> Option<Rotation> {
         let Some(source) = self.source else {
-            Self::warn_if_unencrypted(self.allowed_plaintext, options, bound);
+            self.warn_if_unencrypted(options, bound);
             return None;
         };
         let rotation = Rotation {
