@@ -146,7 +146,12 @@ impl Timeline {
             | _ => return None,
         };
         if let Event::MemberSuspect(id) | Event::MemberDown(id) = &observation.event {
-            self.record_suspicion(observation, cluster.is_running(id), cluster.index_of(id));
+            if cluster.is_running(id) {
+                self.false_alarms += 1;
+            } else if self.step == Step::Kill && cluster.index_of(id) == Some(self.victim) {
+                let took = observation.at.duration_since(self.action_at);
+                self.times.suspected.get_or_insert(took);
+            }
         }
         let count = self.kinds.entry(what).or_default();
         *count += 1;
@@ -163,20 +168,6 @@ impl Timeline {
             _ => return None,
         }
         Some(self.log_at(observation.at.duration_since(self.started), &line))
-    }
-
-    fn record_suspicion(
-        &mut self,
-        observation: &Observation,
-        is_running: bool,
-        subject: Option<usize>,
-    ) {
-        if is_running {
-            self.false_alarms += 1;
-        } else if self.step == Step::Kill && subject == Some(self.victim) {
-            let took = observation.at.duration_since(self.action_at);
-            self.times.suspected.get_or_insert(took);
-        }
     }
 }
 
