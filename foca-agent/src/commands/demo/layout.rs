@@ -1,5 +1,6 @@
 //! Layout of one frame of the demo for a given terminal size.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::commands::demo::row::{PeerState, ProcessState, Row};
@@ -57,16 +58,10 @@ pub(crate) fn table(timeline: &Timeline, rows: &[Row], rows_max: usize) -> Vec<L
 /// Selects at most `rows_max` rows to show. The member that the demo kills and the one that leaves
 /// have priority, then the lowest member numbers.
 fn select_rows<'a>(timeline: &Timeline, rows: &'a [Row], rows_max: usize) -> Vec<&'a Row> {
-    let mut order: Vec<usize> = vec![timeline.victim, timeline.leaver];
-    order.extend(
-        (0..rows.len()).filter(|index| *index != timeline.victim && *index != timeline.leaver),
-    );
-    let mut indices: Vec<usize> = order.into_iter().take(rows_max).collect();
-    indices.sort_unstable();
-    indices
-        .into_iter()
-        .filter_map(|index| rows.get(index))
-        .collect()
+    let priority = [timeline.victim, timeline.leaver];
+    let others = (0..rows.len()).filter(|index| !priority.contains(index));
+    let shown: BTreeSet<usize> = priority.into_iter().chain(others).take(rows_max).collect();
+    shown.iter().filter_map(|index| rows.get(*index)).collect()
 }
 
 /// Returns the title of the demo.
