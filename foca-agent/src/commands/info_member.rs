@@ -50,25 +50,20 @@ pub(crate) struct Diagnosis {
 pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> {
     let member = find_unique(agent.all_members()?, word)?;
     let addr = member.addr.clone();
-    let mut statuses = BTreeMap::new();
-    let unknown = collect_statuses(agent, &addr, &mut statuses)?;
+    let mut reports = FailureReports::default();
+    let unknown = collect_statuses(agent, &addr, &mut reports.statuses)?;
     let last_hour = last_hour(agent, &addr)?;
     let started = agent.info()?.started;
     // Fetch the list again, because members may have departed during the query.
     let members = agent.all_members()?;
-    let names = members
-        .iter()
-        .map(|member| (member.addr.clone(), member.name.clone()));
-    let alive = members.iter().filter(|member| member.state == "alive");
-    let alive = alive.map(|member| {
-        let started = member.generation / 1_000;
-        (member.addr.clone(), (now() as u64).saturating_sub(started))
-    });
-    let reports = FailureReports {
-        statuses,
-        names: names.collect(),
-        uptimes: alive.collect(),
-    };
+    for member in &members {
+        let addr = &member.addr;
+        reports.names.insert(addr.clone(), member.name.clone());
+        if member.state == "alive" {
+            let uptime = (now() as u64).saturating_sub(member.generation / 1_000);
+            reports.uptimes.insert(addr.clone(), uptime);
+        }
+    }
     // Match the address too, because the member may have rejoined at another one.
     let member = members
         .into_iter()
@@ -129,24 +124,17 @@ fn collect_statuses(
 
 fn last_hour(agent: &Agent, addr: &str) -> Result<BTreeMap<String, u64>, Failure> {
     let mut events = BTreeMap::new();
-    log::read(
-        agent,
-        "GET /v1/events?since=3600&follow=false",
-        |_, entry| {
-            let is_subject = entry
-                .member
-                .as_ref()
-                .is_some_and(|member| member.addr == addr);
-            if is_subject
-                && PROBLEM_EVENTS
-                    .iter()
-                    .any(|(event, _)| *event == entry.event)
-            {
-                *events.entry(entry.event.clone()).or_default() += 1;
-            }
-            Ok(())
-        },
-    )?;
+    let route = "GET /v1/events?since=3600&follow=false";
+    log::read(agent, route, |_, entry| {
+        let is_problem = |(event, _): &(&str, &str)| *event == entry.event;
+        if let Some(member) = &entry.member
+            && member.addr == addr
+            && PROBLEM_EVENTS.iter().any(is_problem)
+        {
+            *events.entry(entry.event.clone()).or_default() += 1;
+        }
+        Ok(())
+    })?;
     Ok(events)
 }
 
