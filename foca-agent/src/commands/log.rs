@@ -119,21 +119,16 @@ fn describe(entry: &Entry) -> String {
     }
     if let Some(name) = &entry.name {
         let payload = payload(entry);
-        let user_event = match (
-            forgotten(name, &payload),
-            parse_forget_members(name, &payload),
-        ) {
-            (Some(member), _) => format!("forgot {}", member.socket_addr()),
-            (_, Some(members)) => {
-                let labels = members
-                    .iter()
-                    .map(|(id, name)| with_name(id.socket_addr(), name));
-                format!(
-                    "forgot {}",
-                    one_line(Vec::from_iter(labels).join(", ").as_bytes())
-                )
-            }
-            (None, None) => format!("{name} {}", one_line(&payload)),
+        let user_event = if let Some(member) = forgotten(name, &payload) {
+            format!("forgot {}", member.socket_addr())
+        } else if let Some(members) = parse_forget_members(name, &payload) {
+            let labels = members
+                .iter()
+                .map(|(id, name)| with_name(id.socket_addr(), name));
+            let labels = Vec::from_iter(labels).join(", ");
+            format!("forgot {}", one_line(labels.as_bytes()))
+        } else {
+            format!("{name} {}", one_line(&payload))
         };
         return format!("{line}  {user_event}").trim_end().to_owned();
     }
