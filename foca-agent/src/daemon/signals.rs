@@ -1,10 +1,8 @@
 //! Shutdown and reload signals.
 
 use std::fmt;
-use std::io;
 
-#[cfg(not(unix))]
-use tokio::signal::windows;
+pub(crate) use platform::{Hangups, Signals};
 
 /// A signal that stops the agent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -37,94 +35,6 @@ impl fmt::Display for Signal {
     }
 }
 
-/// A stream of SIGHUPs. Each one either requests a reload or means that the terminal was closed.
-pub(crate) struct Hangups {
-    /// The SIGHUP listener, or `None` if the signal is ignored.
-    #[cfg(unix)]
-    signal: Option<tokio::signal::unix::Signal>,
-    #[cfg(unix)]
-    had_terminal: bool,
-    /// Whether a SIGHUP was received, and the check for a closed terminal has yet to follow.
-    #[cfg(unix)]
-    is_pending: bool,
-    /// Whether the process started with SIGHUP ignored, as under `nohup`.
-    #[cfg(unix)]
-    is_nohup: bool,
-}
-
-#[cfg(unix)]
-impl Hangups {
-    fn catch(had_terminal: bool) -> io::Result<Self> {
-        use tokio::signal::unix::{SignalKind, signal};
-        Ok(Self {
-            signal: Some(signal(SignalKind::hangup())?),
-            had_terminal,
-            is_pending: false,
-            is_nohup: false,
-        })
-    }
-
-    const fn ignore() -> Self {
-        Self {
-            signal: None,
-            had_terminal: false,
-            is_pending: false,
-            is_nohup: true,
-        }
-    }
-
-    /// Returns whether the process runs under `nohup`, in which case a SIGHUP reloads only files
-    /// named on the command line.
-    pub(crate) const fn is_nohup(&self) -> bool {
-        self.is_nohup
-    }
-
-    /// Waits for a reload request. Never completes if SIGHUP is ignored.
-    pub(crate) async fn next(&mut self) {
-        while self.is_terminal_gone().await {}
-    }
-
-    /// Waits for the next SIGHUP, and returns whether the controlling terminal was closed. Cancel
-    /// safe.
-    async fn is_terminal_gone(&mut self) -> bool {
-        if !self.is_pending {
-            match &mut self.signal {
-                Some(signal) => signal.recv().await,
-                None => std::future::pending().await,
-            };
-            self.is_pending = true;
-        }
-        if self.had_terminal {
-            tokio::time::sleep(TERMINAL_GRACE).await;
-        }
-        self.is_pending = false;
-        self.had_terminal && !has_terminal()
-    }
-}
-
-#[cfg(not(unix))]
-impl Hangups {
-    pub(crate) const fn is_nohup(&self) -> bool {
-        false
-    }
-
-    /// Never completes, because this platform has no SIGHUP.
-    pub(crate) async fn next(&mut self) {
-        std::future::pending().await
-    }
-}
-
-/// Delay between a SIGHUP and the check whether the terminal was closed, because the OS can send
-/// the signal just before it revokes the terminal.
-#[cfg(unix)]
-const TERMINAL_GRACE: std::time::Duration = std::time::Duration::from_millis(100);
-
-/// Returns whether the process has a controlling terminal.
-#[cfg(unix)]
-fn has_terminal() -> bool {
-    std::fs::File::open("/dev/tty").is_ok()
-}
-
 /// A received signal and its name for the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Caught {
@@ -132,130 +42,220 @@ pub(crate) struct Caught {
     pub(crate) signal: Signal,
 }
 
-/// Returns whether the process ignores `SIGHUP`. Call this before installing a signal handler.
-///
-/// It reads `/proc` instead of calling `sigaction`, which would need unsafe code.
 #[cfg(unix)]
-fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    status
-        .lines()
-        .find_map(|line| line.strip_prefix("SigIgn:"))
-        .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
-        .map_or_else(child_survives_hangup, |mask| mask & 1 == 1)
-}
+mod platform {
+    use std::io;
 
-/// Returns whether a child process survives `SIGHUP`. Children inherit ignored signals, so this
-/// detects an ignored `SIGHUP` on systems without `/proc`.
-#[cfg(unix)]
-fn child_survives_hangup() -> bool {
-    std::process::Command::new("/bin/sh")
-        .args(["-c", "kill -s HUP $$"])
-        .env_clear()
-        .status()
-        .is_ok_and(|status| status.success())
-}
+    use tokio::signal::unix::{SignalKind, signal};
 
-/// Handlers for the signals that stop the agent.
-pub(crate) struct Signals {
-    #[cfg(unix)]
-    interrupt: tokio::signal::unix::Signal,
-    #[cfg(unix)]
-    terminate: tokio::signal::unix::Signal,
-    /// The stream of SIGHUPs. Under `nohup` it yields nothing.
-    #[cfg(unix)]
-    hangups: Hangups,
-    /// Whether SIGHUP requests a reload. If so, it stops the agent only if the terminal was closed.
-    #[cfg(unix)]
-    reloads: bool,
-    #[cfg(not(unix))]
-    ctrl_c: windows::CtrlC,
-    #[cfg(not(unix))]
-    ctrl_break: windows::CtrlBreak,
-    #[cfg(not(unix))]
-    close: windows::CtrlClose,
-    #[cfg(not(unix))]
-    shutdown: windows::CtrlShutdown,
-}
+    use super::{Caught, Signal};
 
-impl Signals {
-    #[cfg(unix)]
-    pub(crate) fn catch() -> io::Result<Self> {
-        use tokio::signal::unix::{SignalKind, signal};
-        let hangups = if ignores_hangup() {
-            Hangups::ignore()
-        } else {
-            Hangups::catch(has_terminal())?
-        };
-        Ok(Self {
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-            hangups,
-            reloads: false,
-        })
+    /// A stream of SIGHUPs. Each one either requests a reload or means that the terminal was
+    /// closed.
+    pub(crate) struct Hangups {
+        /// The SIGHUP listener, or `None` if the signal is ignored.
+        signal: Option<tokio::signal::unix::Signal>,
+        had_terminal: bool,
+        /// Whether a SIGHUP was received, and the check for a closed terminal has yet to follow.
+        is_pending: bool,
+        /// Whether the process started with SIGHUP ignored, as under `nohup`.
+        is_nohup: bool,
     }
 
-    #[cfg(not(unix))]
-    pub(crate) fn catch() -> io::Result<Self> {
-        Ok(Self {
-            ctrl_c: windows::ctrl_c()?,
-            ctrl_break: windows::ctrl_break()?,
-            close: windows::ctrl_close()?,
-            shutdown: windows::ctrl_shutdown()?,
-        })
-    }
-
-    /// Makes SIGHUP request a reload instead of a shutdown, and returns the stream of requests.
-    ///
-    /// Under `nohup`, SIGHUP stays ignored unless the command line names a reloadable file.
-    #[cfg(unix)]
-    pub(crate) fn enable_reload(&mut self, has_reloadable_files: bool) -> io::Result<Hangups> {
-        self.reloads = true;
-        let is_nohup = self.hangups.is_nohup;
-        if is_nohup && !has_reloadable_files {
-            return Ok(Hangups::ignore());
+    impl Hangups {
+        fn catch(had_terminal: bool) -> io::Result<Self> {
+            Ok(Self {
+                signal: Some(signal(SignalKind::hangup())?),
+                had_terminal,
+                is_pending: false,
+                is_nohup: false,
+            })
         }
-        let hangups = Hangups::catch(self.hangups.had_terminal)?;
-        Ok(Hangups {
-            is_nohup,
-            ..hangups
-        })
-    }
 
-    #[cfg(not(unix))]
-    pub(crate) fn enable_reload(&mut self, _: bool) -> io::Result<Hangups> {
-        Ok(Hangups {})
-    }
-
-    /// Waits for the next signal that stops the agent. Cancel safe.
-    #[cfg(unix)]
-    pub(crate) async fn next(&mut self) -> Caught {
-        let reloads = self.reloads;
-        let hangup = async { while !self.hangups.is_terminal_gone().await && reloads {} };
-        let (name, signal) = tokio::select! {
-            _ = self.interrupt.recv() => ("SIGINT", Signal::Interrupt),
-            _ = self.terminate.recv() => ("SIGTERM", Signal::Terminate),
-            () = hangup => {
-                // Both the OS and the shell send SIGHUP when a terminal is closed.
-                self.hangups = Hangups::ignore();
-                ("SIGHUP", Signal::Terminate)
+        const fn ignore() -> Self {
+            Self {
+                signal: None,
+                had_terminal: false,
+                is_pending: false,
+                is_nohup: true,
             }
-        };
-        Caught { name, signal }
+        }
+
+        /// Returns whether the process runs under `nohup`, in which case a SIGHUP reloads only
+        /// files named on the command line.
+        pub(crate) const fn is_nohup(&self) -> bool {
+            self.is_nohup
+        }
+
+        /// Waits for a reload request. Never completes if SIGHUP is ignored.
+        pub(crate) async fn next(&mut self) {
+            while self.is_terminal_gone().await {}
+        }
+
+        /// Waits for the next SIGHUP, and returns whether the controlling terminal was closed.
+        /// Cancel safe.
+        async fn is_terminal_gone(&mut self) -> bool {
+            if !self.is_pending {
+                match &mut self.signal {
+                    Some(signal) => signal.recv().await,
+                    None => std::future::pending().await,
+                };
+                self.is_pending = true;
+            }
+            if self.had_terminal {
+                tokio::time::sleep(TERMINAL_GRACE).await;
+            }
+            self.is_pending = false;
+            self.had_terminal && !has_terminal()
+        }
     }
 
-    /// Waits for the next console event that stops the agent, such as Ctrl-C. Cancel safe.
+    /// Delay between a SIGHUP and the check whether the terminal was closed, because the OS can
+    /// send the signal just before it revokes the terminal.
+    const TERMINAL_GRACE: std::time::Duration = std::time::Duration::from_millis(100);
+
+    /// Returns whether the process has a controlling terminal.
+    fn has_terminal() -> bool {
+        std::fs::File::open("/dev/tty").is_ok()
+    }
+
+    /// Returns whether the process ignores `SIGHUP`. Call this before installing a signal handler.
     ///
-    /// Windows kills the process 5 s after a close or shutdown event. That leaves enough time for a
-    /// graceful leave.
-    #[cfg(not(unix))]
-    pub(crate) async fn next(&mut self) -> Caught {
-        let (name, signal) = tokio::select! {
-            _ = self.ctrl_c.recv() => ("SIGINT", Signal::Interrupt),
-            _ = self.ctrl_break.recv() => ("SIGBREAK", Signal::Interrupt),
-            _ = self.close.recv() => ("console closed", Signal::Terminate),
-            _ = self.shutdown.recv() => ("system shutdown", Signal::Terminate),
-        };
-        Caught { name, signal }
+    /// It reads `/proc` instead of calling `sigaction`, which would need unsafe code.
+    fn ignores_hangup() -> bool {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        status
+            .lines()
+            .find_map(|line| line.strip_prefix("SigIgn:"))
+            .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
+            .map_or_else(child_survives_hangup, |mask| mask & 1 == 1)
+    }
+
+    /// Returns whether a child process survives `SIGHUP`. Children inherit ignored signals, so this
+    /// detects an ignored `SIGHUP` on systems without `/proc`.
+    fn child_survives_hangup() -> bool {
+        std::process::Command::new("/bin/sh")
+            .args(["-c", "kill -s HUP $$"])
+            .env_clear()
+            .status()
+            .is_ok_and(|status| status.success())
+    }
+
+    /// Handlers for the signals that stop the agent.
+    pub(crate) struct Signals {
+        interrupt: tokio::signal::unix::Signal,
+        terminate: tokio::signal::unix::Signal,
+        /// The stream of SIGHUPs. Under `nohup` it yields nothing.
+        hangups: Hangups,
+        /// Whether SIGHUP requests a reload. If so, it stops the agent only if the terminal was
+        /// closed.
+        reloads: bool,
+    }
+
+    impl Signals {
+        pub(crate) fn catch() -> io::Result<Self> {
+            let hangups = if ignores_hangup() {
+                Hangups::ignore()
+            } else {
+                Hangups::catch(has_terminal())?
+            };
+            Ok(Self {
+                interrupt: signal(SignalKind::interrupt())?,
+                terminate: signal(SignalKind::terminate())?,
+                hangups,
+                reloads: false,
+            })
+        }
+
+        /// Makes SIGHUP request a reload instead of a shutdown, and returns the stream of requests.
+        ///
+        /// Under `nohup`, SIGHUP stays ignored unless the command line names a reloadable file.
+        pub(crate) fn enable_reload(&mut self, has_reloadable_files: bool) -> io::Result<Hangups> {
+            self.reloads = true;
+            let is_nohup = self.hangups.is_nohup;
+            if is_nohup && !has_reloadable_files {
+                return Ok(Hangups::ignore());
+            }
+            let hangups = Hangups::catch(self.hangups.had_terminal)?;
+            Ok(Hangups {
+                is_nohup,
+                ..hangups
+            })
+        }
+
+        /// Waits for the next signal that stops the agent. Cancel safe.
+        pub(crate) async fn next(&mut self) -> Caught {
+            let reloads = self.reloads;
+            let hangup = async { while !self.hangups.is_terminal_gone().await && reloads {} };
+            let (name, signal) = tokio::select! {
+                _ = self.interrupt.recv() => ("SIGINT", Signal::Interrupt),
+                _ = self.terminate.recv() => ("SIGTERM", Signal::Terminate),
+                () = hangup => {
+                    // Both the OS and the shell send SIGHUP when a terminal is closed.
+                    self.hangups = Hangups::ignore();
+                    ("SIGHUP", Signal::Terminate)
+                }
+            };
+            Caught { name, signal }
+        }
+    }
+}
+
+#[cfg(not(unix))]
+mod platform {
+    use std::io;
+
+    use tokio::signal::windows;
+
+    use super::{Caught, Signal};
+
+    pub(crate) struct Hangups {}
+
+    impl Hangups {
+        pub(crate) const fn is_nohup(&self) -> bool {
+            false
+        }
+
+        /// Never completes, because this platform has no SIGHUP.
+        pub(crate) async fn next(&mut self) {
+            std::future::pending().await
+        }
+    }
+
+    /// Handlers for the console events that stop the agent.
+    pub(crate) struct Signals {
+        ctrl_c: windows::CtrlC,
+        ctrl_break: windows::CtrlBreak,
+        close: windows::CtrlClose,
+        shutdown: windows::CtrlShutdown,
+    }
+
+    impl Signals {
+        pub(crate) fn catch() -> io::Result<Self> {
+            Ok(Self {
+                ctrl_c: windows::ctrl_c()?,
+                ctrl_break: windows::ctrl_break()?,
+                close: windows::ctrl_close()?,
+                shutdown: windows::ctrl_shutdown()?,
+            })
+        }
+
+        pub(crate) fn enable_reload(&mut self, _: bool) -> io::Result<Hangups> {
+            Ok(Hangups {})
+        }
+
+        /// Waits for the next console event that stops the agent, such as Ctrl-C. Cancel safe.
+        ///
+        /// Windows kills the process 5 s after a close or shutdown event. That leaves enough time
+        /// for a graceful leave.
+        pub(crate) async fn next(&mut self) -> Caught {
+            let (name, signal) = tokio::select! {
+                _ = self.ctrl_c.recv() => ("SIGINT", Signal::Interrupt),
+                _ = self.ctrl_break.recv() => ("SIGBREAK", Signal::Interrupt),
+                _ = self.close.recv() => ("console closed", Signal::Terminate),
+                _ = self.shutdown.recv() => ("system shutdown", Signal::Terminate),
+            };
+            Caught { name, signal }
+        }
     }
 }
