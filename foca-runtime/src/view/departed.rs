@@ -273,8 +273,7 @@ mod tests {
                 .count();
             assert_eq!(kept, expected);
             assert_eq!(gone.dropped, 2_000 - expected as u64);
-            let members =
-                treap::Iter::new(&gone.members).map(|member| member.id.socket_addr().port());
+            let members = treap::iter(&gone.members).map(|member| member.id.socket_addr().port());
             let latest = 2_000 - expected as u16 + 1..=2_000;
             assert!(members.eq(latest), "the oldest go");
             gone.handle_timeout(Instant::ZERO + MINUTE);
@@ -295,7 +294,7 @@ mod tests {
                 Duration::ZERO,
             );
         }
-        let ports = treap::Iter::new(&gone.members).map(|member| member.id.socket_addr().port());
+        let ports = treap::iter(&gone.members).map(|member| member.id.socket_addr().port());
         let latest = 10_003 - GONE_MAX as u16..=10_001;
         assert!(ports.eq([1].into_iter().chain(latest)));
         assert_eq!(gone.dropped, 10_001 - GONE_MAX as u64);

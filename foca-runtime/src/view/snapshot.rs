@@ -141,7 +141,7 @@ impl<I: Identity> View<I> {
 
     /// Iterates over the active members, ordered by address.
     pub fn iter(&self) -> impl Iterator<Item = &MemberView<I>> {
-        treap::Iter::new(&self.tree)
+        treap::iter(&self.tree)
     }
 
     /// Iterates over the active members that have metadata of type `M`, ordered by address.
@@ -166,7 +166,7 @@ impl<I: Identity> View<I> {
     /// until a member with its [name](MemberView::name) (its address, if unnamed) is active again.
     /// This lets an application wait for a restart before it reassigns the member's work.
     pub fn gone(&self) -> impl Iterator<Item = &MemberView<I>> {
-        treap::Iter::new(&self.gone)
+        treap::iter(&self.gone)
     }
 
     /// Iterates over the active and [departed](Self::gone) members, ordered by address. This is
@@ -184,8 +184,8 @@ impl<I: Identity> View<I> {
 
     /// Merges the active and departed entries in address order.
     pub(crate) fn merged(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
-        let mut active = treap::IntoIter::new(&self.tree).peekable();
-        let mut gone = treap::IntoIter::new(&self.gone).peekable();
+        let mut active = treap::into_iter(self.tree.clone()).peekable();
+        let mut gone = treap::into_iter(self.gone.clone()).peekable();
         std::iter::from_fn(move || match (active.peek(), gone.peek()) {
             (Some(one), Some(other)) if one.id.addr() > other.id.addr() => gone.next(),
             (Some(_), _) => active.next(),

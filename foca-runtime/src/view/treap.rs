@@ -220,60 +220,30 @@ pub(crate) fn flatten<'a, I>(mut tree: &'a Tree<I>, entries: &mut Vec<&'a Arc<Me
     }
 }
 
-/// A borrowing iterator over the members, in address order.
-pub(crate) struct Iter<'a, I>(Vec<&'a Node<I>>);
-
-impl<'a, I> Iter<'a, I> {
-    pub(crate) fn new(tree: &'a Tree<I>) -> Self {
-        let mut iter = Self(Vec::new());
-        iter.descend(tree);
-        iter
-    }
-
-    /// Pushes the tree nodes on the path from the root of `tree` to its leftmost member onto the
-    /// iterator's stack.
-    fn descend(&mut self, mut tree: &'a Tree<I>) {
+/// Iterates over the members in address order.
+pub(crate) fn iter<I>(mut tree: &Tree<I>) -> impl Iterator<Item = &MemberView<I>> {
+    let mut ancestors: Vec<&Node<I>> = Vec::new();
+    std::iter::from_fn(move || {
         while let Some(node) = tree {
-            self.0.push(node);
+            ancestors.push(node);
             tree = &node.left;
         }
-    }
+        let node = ancestors.pop()?;
+        tree = &node.right;
+        Some(&*node.member)
+    })
 }
 
-impl<'a, I> Iterator for Iter<'a, I> {
-    type Item = &'a MemberView<I>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let node = self.0.pop()?;
-        self.descend(&node.right);
-        Some(&node.member)
-    }
-}
-
-/// An owning iterator over the members, in address order.
-pub(crate) struct IntoIter<I>(Vec<Arc<Node<I>>>);
-
-impl<I> IntoIter<I> {
-    pub(crate) fn new(tree: &Tree<I>) -> Self {
-        let mut iter = Self(Vec::new());
-        iter.descend(tree);
-        iter
-    }
-
-    fn descend(&mut self, mut tree: &Tree<I>) {
-        while let Some(node) = tree {
-            self.0.push(Arc::clone(node));
-            tree = &node.left;
+/// Like [`iter`], but owns the tree.
+pub(crate) fn into_iter<I>(mut tree: Tree<I>) -> impl Iterator<Item = Arc<MemberView<I>>> {
+    let mut ancestors: Vec<Arc<Node<I>>> = Vec::new();
+    std::iter::from_fn(move || {
+        while let Some(node) = tree.take() {
+            tree = node.left.clone();
+            ancestors.push(node);
         }
-    }
-}
-
-impl<I> Iterator for IntoIter<I> {
-    type Item = Arc<MemberView<I>>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let node = self.0.pop()?;
-        self.descend(&node.right);
+        let node = ancestors.pop()?;
+        tree = node.right.clone();
         Some(Arc::clone(&node.member))
-    }
+    })
 }
