@@ -43,21 +43,13 @@ pub(crate) fn entry<I: Identity>(mut member: MemberView<I>) -> Arc<MemberView<I>
 }
 
 impl<I: Identity> Node<I> {
-    fn new(member: Arc<MemberView<I>>) -> Self {
-        Self {
-            member,
-            left: None,
-            right: None,
-        }
-    }
-
     fn key(&self) -> Key<'_, I> {
         key(&self.member)
     }
 
     /// Returns whether this tree node has a higher heap priority than `other`.
-    fn outranks(&self, other: &Self) -> bool {
-        (self.member.rank, self.key()) > (other.member.rank, other.key())
+    fn outranks(&self, other: &MemberView<I>) -> bool {
+        (self.member.rank, self.key()) > (other.rank, key(other))
     }
 }
 
@@ -86,26 +78,25 @@ pub(crate) fn find<'a, I: Identity>(
 
 /// Inserts or replaces an [`entry`]. Returns `true` if its key is new.
 pub(crate) fn insert<I: Identity>(tree: &mut Tree<I>, member: Arc<MemberView<I>>) -> bool {
-    insert_node(tree, Node::new(member))
-}
-
-fn insert_node<I: Identity>(tree: &mut Tree<I>, mut new: Node<I>) -> bool {
     match tree {
-        Some(node) if node.key() == new.key() => {
-            Arc::make_mut(node).member = new.member;
+        Some(node) if node.key() == key(&member) => {
+            Arc::make_mut(node).member = member;
             false
         }
-        Some(node) if node.outranks(&new) => {
+        Some(node) if node.outranks(&member) => {
             let node = Arc::make_mut(node);
-            let side = match new.key() < node.key() {
-                true => &mut node.left,
-                false => &mut node.right,
-            };
-            insert_node(side, new)
+            match key(&member) < node.key() {
+                true => insert(&mut node.left, member),
+                false => insert(&mut node.right, member),
+            }
         }
         _ => {
-            (new.left, new.right) = split(tree.take(), new.key());
-            *tree = Some(Arc::new(new));
+            let (left, right) = split(tree.take(), key(&member));
+            *tree = Some(Arc::new(Node {
+                member,
+                left,
+                right,
+            }));
             true
         }
     }
@@ -149,7 +140,7 @@ fn split<I: Identity>(tree: Tree<I>, key: Key<'_, I>) -> (Tree<I>, Tree<I>) {
 fn join<I: Identity>(left: Tree<I>, right: Tree<I>) -> Tree<I> {
     match (left, right) {
         (Some(mut left), Some(mut right)) => {
-            if left.outranks(&right) {
+            if left.outranks(&right.member) {
                 let root = Arc::make_mut(&mut left);
                 root.right = join(root.right.take(), Some(right));
                 Some(left)
@@ -195,7 +186,7 @@ pub(crate) fn compare<I: Identity>(
             }
             return compare(&old.right, &new.right, visit);
         }
-        (Some(root), Some(other)) if root.outranks(other) => (root, new, false),
+        (Some(root), Some(other)) if root.outranks(&other.member) => (root, new, false),
         (Some(root), None) => (root, new, false),
         (_, Some(root)) => (root, old, true),
     };
