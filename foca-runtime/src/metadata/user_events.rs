@@ -36,7 +36,7 @@ pub(crate) struct EventLog<I> {
     ended: bool,
 }
 
-impl<I> EventLog<I> {
+impl<I: Clone> EventLog<I> {
     pub(crate) fn new() -> Arc<Watched<Self>> {
         Watched::new(Self {
             latest: VecDeque::new(),
@@ -58,10 +58,7 @@ impl<I> EventLog<I> {
     }
 
     /// Returns the oldest retained event with at least this sequence number, and its number.
-    fn read(&self, number: u64) -> Option<(u64, UserEvent<I>)>
-    where
-        I: Clone,
-    {
+    fn read(&self, number: u64) -> Option<(u64, UserEvent<I>)> {
         let first = self.written - self.latest.len() as u64;
         let number = number.max(first);
         let event = self.latest.get((number - first) as usize)?;

@@ -82,53 +82,9 @@ impl<I> MemberView<I> {
         }
     }
 
-    /// Returns the entry that replaces this one, for a new state or the next generation.
-    pub(crate) fn successor(&self, id: I, state: State, is_me: bool) -> Self
-    where
-        I: PartialEq,
-    {
-        let is_same = (&self.id, self.state) == (&id, state);
-        Self {
-            since: match is_same {
-                true => self.since,
-                false => SystemTime::now(),
-            },
-            id,
-            state,
-            is_me,
-            gone_reason: Arc::clone(&self.gone_reason),
-            meta: self
-                .metadata()
-                .cloned()
-                .map_or(MetaState::Absent, MetaState::Present),
-            is_provisional: false,
-            is_missing: false,
-            rank: 0,
-        }
-    }
-
     /// Overrides the time of the last state change.
     pub(crate) fn with_since(self, since: SystemTime) -> Self {
         Self { since, ..self }
-    }
-
-    /// Returns the final entry of this member, which departed in `state`.
-    pub(crate) fn to_departed(&self, state: State) -> Self
-    where
-        I: Clone + PartialEq,
-    {
-        self.successor(self.id.clone(), state, self.is_me)
-    }
-
-    /// Returns the entry of this saved member once it is overdue.
-    pub(crate) fn to_missing(&self) -> Self
-    where
-        I: Clone + PartialEq,
-    {
-        Self {
-            is_missing: true,
-            ..self.to_departed(State::Down)
-        }
     }
 
     /// Sets the raw metadata, keeping the decoded cache if the bytes are unchanged.
@@ -275,6 +231,41 @@ impl<I> MemberView<I> {
 }
 
 impl<I: Identity> MemberView<I> {
+    /// Returns the entry that replaces this one, for a new state or the next generation.
+    pub(crate) fn successor(&self, id: I, state: State, is_me: bool) -> Self {
+        let is_same = (&self.id, self.state) == (&id, state);
+        Self {
+            since: match is_same {
+                true => self.since,
+                false => SystemTime::now(),
+            },
+            id,
+            state,
+            is_me,
+            gone_reason: Arc::clone(&self.gone_reason),
+            meta: self
+                .metadata()
+                .cloned()
+                .map_or(MetaState::Absent, MetaState::Present),
+            is_provisional: false,
+            is_missing: false,
+            rank: 0,
+        }
+    }
+
+    /// Returns the final entry of this member, which departed in `state`.
+    pub(crate) fn to_departed(&self, state: State) -> Self {
+        self.successor(self.id.clone(), state, self.is_me)
+    }
+
+    /// Returns the entry of this saved member once it is overdue.
+    pub(crate) fn to_missing(&self) -> Self {
+        Self {
+            is_missing: true,
+            ..self.to_departed(State::Down)
+        }
+    }
+
     /// Returns whether this entry is the same logical member as an earlier one at its address.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
         self.id.addr() == earlier.id.addr()
