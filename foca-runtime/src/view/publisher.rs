@@ -1,5 +1,6 @@
 //! The publisher, which applies the node's events to the view that subscribers see.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -111,20 +112,12 @@ impl<I: Addressable> Publisher<I> {
     }
 
     fn update_all<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
-        let current: Vec<I::Addr> = self
-            .view
-            .iter()
-            .map(|member| member.id.addr().clone())
-            .collect();
+        let listed = self.view.iter().map(|member| member.id.addr());
         let active = node.members().map(|member| member.id.addr());
-        let mut addrs: Vec<&I::Addr> = active
-            .chain([node.identity().addr()])
-            .chain(&current)
-            .collect();
+        let addrs = active.chain([node.identity().addr()]).chain(listed);
         // In sorted order, successive updates share the path in the tree that is already copied.
-        addrs.sort_unstable();
-        addrs.dedup();
-        for addr in addrs {
+        let sorted: BTreeSet<I::Addr> = addrs.cloned().collect();
+        for addr in &sorted {
             self.update(node, addr);
         }
     }
