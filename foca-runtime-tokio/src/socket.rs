@@ -138,17 +138,14 @@ impl Io for TokioIo {
         quoted: &mut [u8],
     ) -> Poll<(usize, SocketAddr)> {
         loop {
-            let icmp_errors = match &mut self.icmp_errors {
-                Some(icmp_errors) => icmp_errors,
-                None => match recv_icmp_error(&self.socket, quoted) {
-                    Some(error) => return Poll::Ready(error),
-                    None => self
-                        .icmp_errors
-                        .insert(Box::pin(wait_for_icmp_errors(Arc::clone(&self.reactor)))),
-                },
-            };
-            ready!(icmp_errors.as_mut().poll(cx));
-            self.icmp_errors = None;
+            if let Some(icmp_errors) = &mut self.icmp_errors {
+                ready!(icmp_errors.as_mut().poll(cx));
+                self.icmp_errors = None;
+            }
+            if let Some(error) = recv_icmp_error(&self.socket, quoted) {
+                return Poll::Ready(error);
+            }
+            self.icmp_errors = Some(Box::pin(wait_for_icmp_errors(Arc::clone(&self.reactor))));
         }
     }
 
