@@ -65,20 +65,17 @@ impl Repr {
         if port == 0 {
             return Err(invalid("port 0 is not a valid destination"));
         }
-        match self {
-            Self::Addr(addr) => match describe_non_unicast(addr.ip()) {
-                Some(kind) => Err(invalid(&format!(
-                    "a seed is a single host, and that is {kind}"
-                ))),
-                None => Ok(()),
-            },
-            Self::Name { host, .. } => match without_leading_zeros(host) {
-                Some(decimal) => Err(invalid(&format!(
-                    "numbers with a leading 0 are octal for the system; if they are decimal, write {decimal}:{port}"
-                ))),
-                None => Ok(()),
-            },
-        }
+        let problem = match self {
+            Self::Addr(addr) => describe_non_unicast(addr.ip())
+                .map(|kind| format!("a seed is a single host, and that is {kind}")),
+            Self::Name { host, .. } => without_leading_zeros(host).map(|decimal| {
+                format!(
+                    "numbers with a leading 0 are octal for the system; if they are decimal, \
+                     write {decimal}:{port}"
+                )
+            }),
+        };
+        problem.map(SeedError).map_or(Ok(()), Err)
     }
 }
 
