@@ -308,11 +308,10 @@ impl Addresses {
     /// repeats the detection until a peer has reached it, and adopts the result. Otherwise the
     /// address never changes, and the node logs a warning if the host loses it.
     pub fn node_config(self, addr: SocketAddr) -> NodeConfig<NodeId, PostcardCodec> {
-        let resolver = self.resolver.clone();
         let mut config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
             .join_through(self.seeds.clone())
-            .seed_names(&self.seed_names)
-            .resolver(move |name| resolver.resolve(name));
+            .seed_names(&self.seed_names);
+        config.common.resolver = self.resolver.clone();
         let is_saved = |hint: &SocketAddr| self.seeds.iter().all(|seed| seed.addr() != Some(*hint));
         config.common.saved_seeds = self.route_hints.iter().copied().filter(is_saved).collect();
         let probe = move |id: &NodeId, seeds: Option<Vec<SocketAddr>>| {
