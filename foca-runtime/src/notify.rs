@@ -101,13 +101,11 @@ impl<T> Watch<T> {
     ) -> Poll<R> {
         let mut inner = lock(&self.watched.0);
         let outcome = check(&mut inner.value);
-        let replaced = if outcome.is_pending() {
-            inner.register(self.id, cx.waker())
-        } else {
-            None
-        };
-        drop(inner);
-        drop(replaced);
+        if outcome.is_pending() {
+            let replaced = inner.register(self.id, cx.waker());
+            drop(inner);
+            drop(replaced);
+        }
         outcome
     }
 
