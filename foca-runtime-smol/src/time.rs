@@ -1,6 +1,5 @@
 //! The clock and timer of async-io.
 
-use std::future::Future as _;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::{self, Duration};

@@ -1,6 +1,6 @@
 //! The [`Io`] implementation for tokio.
 
-use std::future::{Future, pending};
+use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;

@@ -1,6 +1,5 @@
 //! The clock and timer of tokio.
 
-use std::future::Future as _;
 use std::io;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};

@@ -3,7 +3,6 @@
 //! The node is generic, so every application would otherwise compile it again. At `opt-level` 0 and
 //! 1, rustc reuses the instantiations that a dependency already contains.
 
-use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll};

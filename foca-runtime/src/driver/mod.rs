@@ -8,7 +8,6 @@ pub(crate) mod stats;
 pub(crate) mod watchdog;
 
 use std::fmt;
-use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;

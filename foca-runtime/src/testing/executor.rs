@@ -1,7 +1,7 @@
 //! Nodes on the executor under test, and helpers that wait with a timeout.
 
 use std::fmt;
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};

@@ -1,6 +1,5 @@
 //! The interface of the conformance suite for transports with socket addresses.
 
-use std::future::Future;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! The interface of the conformance suite for transports with any address type.
 
-use std::future::Future;
 use std::io;
 use std::time::Duration;
 
