@@ -58,10 +58,7 @@ use crate::{Address as _, Addressable, Driver, Endpoint, Handle, NodeConfig};
 /// # Errors
 ///
 /// Fails if the configuration is invalid.
-#[expect(
-    clippy::type_complexity,
-    reason = "the pair is taken apart where it is received"
-)]
+#[expect(clippy::type_complexity, reason = "callers destructure the pair")]
 pub fn start<I: Addressable, C: Codec<I>, B: Broadcasts<I>, T: Io<Endpoint<I>>>(
     mut config: NodeConfig<I, C, B>,
     io: T,

@@ -57,10 +57,6 @@ pub enum ChangeKind {
 impl<I> RosterChange<I> {
     /// Returns the current entry, or else the earlier one.
     #[must_use]
-    #[expect(
-        clippy::missing_panics_doc,
-        reason = "a change is made with at least one entry"
-    )]
     pub fn member(&self) -> &MemberView<I> {
         let entry = self.after.as_ref().or(self.before.as_ref());
         entry.expect("a change has an entry")
