@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 foca_codec::node_id!();
 
@@ -14,13 +14,8 @@ impl NodeId {
     /// earlier generation, the node learns of it and moves to a higher one.
     #[must_use]
     pub fn starting_now(addr: SocketAddr) -> Self {
-        let since_epoch = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
-        Self::new(
-            addr,
-            u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX),
-        )
+        let millis = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+        Self::new(addr, u64::try_from(millis).unwrap_or(u64::MAX))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The wrapper that encrypts the node's datagrams, with support for key rotation and usage reports.
 
 use std::sync::{Arc, Mutex};
-use std::time::SystemTime;
+use std::time::UNIX_EPOCH;
 
 use foca_codec::{ClusterTag, KeyUse, Plaintext, SealedEnvelope, SealingKey};
 use foca_core::{Envelope, Instant, Opened, Reject};
@@ -135,8 +135,6 @@ fn random() -> Option<[u8; 12]> {
 }
 
 fn unix_minutes() -> u32 {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    since.map_or(0, |since| {
-        u32::try_from(since.as_secs() / 60).unwrap_or(u32::MAX)
-    })
+    let minutes = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / 60;
+    u32::try_from(minutes).unwrap_or(u32::MAX)
 }
