@@ -312,8 +312,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.merge(now, saved, Source::Restored);
     }
 
-    /// Merges another node's member list and gossips the changes. `Down` records take effect
-    /// immediately.
+    /// Merges another node's member list and gossips the changes. `Down` records apply at once.
     pub fn merge(&mut self, now: Instant, foreign: impl IntoIterator<Item = Member<I>>) {
         let now = self.advance(now);
         self.machine
