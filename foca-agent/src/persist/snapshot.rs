@@ -33,6 +33,10 @@ pub(crate) struct State {
     /// A sample of the active peers, which are reported if they are missing after a restart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     active: Vec<Active>,
+    /// The outages after which a member of `active` is still expected, or one of `down` is missing.
+    /// Earlier versions neither write nor read this field.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    outages: Vec<Outage>,
     /// Tag overrides set at runtime.
     pub(crate) tags: Tags,
     /// The agent that wrote the file. Earlier versions neither write nor read this field.
@@ -89,6 +93,14 @@ struct Active {
     tags: Tags,
 }
 
+#[derive(Debug, Deserialize, Serialize)]
+struct Outage {
+    /// The generation of the agent's first process after the outage.
+    first_start: u64,
+    /// The addresses and generations of the peers that were active before it.
+    peers: Vec<(SocketAddr, u64)>,
+}
+
 impl State {
     /// Makes `owner` the owner of a loaded state. If the state belonged to another agent, drops the
     /// saved peers and returns the previous owner. The tags are kept, so that a renamed host does
@@ -99,6 +111,7 @@ impl State {
         self.members.truncate(keep);
         self.down.truncate(keep);
         self.active.truncate(keep);
+        self.outages.truncate(keep);
         self.owner = Some(owner);
         other
     }
@@ -125,6 +138,7 @@ impl State {
     ) -> Self {
         // Read these first, so that one that reappears meanwhile is in the view.
         let expected = handle.expected_members();
+        let outages = handle.outages();
         let view = handle.view();
         let uptime = view.me().and_then(|me| me.since().elapsed().ok());
         if view.iter().any(|member| !member.is_me)
@@ -157,6 +171,7 @@ impl State {
                 .take(MEMBERS_MAX)
                 .map(|member| Down::from_member(member))
                 .collect(),
+            outages: outages.into_iter().map(Outage::new).collect(),
             tags,
             owner: Some(owner),
         }
@@ -176,14 +191,15 @@ impl State {
 
     /// Makes a newly started node expect the saved active members, and list the failed ones.
     pub(crate) fn restore(self, handle: &Handle) {
-        let active = self.active.into_iter();
-        handle.expect_members(
-            active.map(|peer| (NodeId::new(peer.addr, peer.generation), peer.tags)),
-        );
         for down in self.down {
             let id = NodeId::new(down.addr, down.generation);
             handle.remember(&id, down.since(), down.tags);
         }
+        let active = self.active.into_iter();
+        handle.expect_members_after(
+            self.outages.into_iter().map(Outage::into_parts).collect(),
+            active.map(|peer| (NodeId::new(peer.addr, peer.generation), peer.tags)),
+        );
     }
 }
 
@@ -208,6 +224,22 @@ impl Active {
             generation: member.id.generation(),
             tags,
         }
+    }
+}
+
+impl Outage {
+    fn new((first_start, peers): (u64, Vec<NodeId>)) -> Self {
+        let peers = peers.iter().map(|id| (id.socket_addr(), id.generation()));
+        Self {
+            first_start,
+            peers: peers.collect(),
+        }
+    }
+
+    fn into_parts(self) -> (u64, Vec<NodeId>) {
+        let peers = self.peers.into_iter();
+        let peers = peers.map(|(addr, generation)| NodeId::new(addr, generation));
+        (self.first_start, peers.collect())
     }
 }
 
@@ -297,6 +329,30 @@ mod tests {
         let state = capture();
         assert_eq!((state.active.len(), state.down.len()), (0, 1));
         assert_eq!(state.down[0].tags["role"], "db");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn outage_is_saved_while_its_member_is_expected_or_missing() {
+        let start = || started(|config| config.retain_departed(RETENTION_DEFAULT));
+        let save = |handle: &Handle| {
+            let state = State::capture(handle, Owner::default(), Tags::new(), &mut Vec::new());
+            serde_json::from_str::<State>(&state.to_json()).unwrap()
+        };
+        let first = start();
+        state("1").restore(&first);
+        let db3 = NodeId::new("127.0.0.9:1".parse().unwrap(), 1);
+        let outages = [(first.identity().generation(), vec![db3])];
+        let mut handle = first;
+        for seconds in [0, 61, 0] {
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            let state = save(&handle);
+            handle = start();
+            state.restore(&handle);
+            tokio::task::yield_now().await;
+            assert_eq!(handle.outages(), outages);
+        }
+        assert!(handle.forget(&db3));
+        assert!(save(&handle).outages.is_empty());
     }
 
     #[tokio::test]

@@ -113,7 +113,7 @@ where
     /// Waits for the peers that were active before this node restarted, each with its tags. Call it
     /// once, at startup.
     ///
-    /// Those that do not reappear within a minute, by name or else by address, are listed in
+    /// Those that have a name, and do not reappear under it within a minute, are listed in
     /// [`View::gone`](crate::View::gone) as down and [missing](MemberView::is_missing), on this node
     /// only. That reveals a failure that no peer watched, as in a power cut.
     ///
@@ -126,17 +126,52 @@ where
         &self,
         members: impl IntoIterator<Item = (I, impl IntoIterator<Item = (K, V)>)>,
     ) {
+        self.expect_members_after(Vec::new(), members);
+    }
+
+    /// Like [`expect_members`](Self::expect_members), but first resumes the
+    /// [`outages`](Self::outages) of the previous process. Call it after
+    /// [`remember`](Self::remember), so that a peer that kept running clears restored members too.
+    #[doc(hidden)] // Only for foca-agent.
+    pub fn expect_members_after<K: Into<String>, V: Into<String>>(
+        &self,
+        outages: Vec<(u64, Vec<I>)>,
+        members: impl IntoIterator<Item = (I, impl IntoIterator<Item = (K, V)>)>,
+    ) {
         // The iterator is application code, so run it outside the node lock.
         let members = Vec::from_iter(members.into_iter().map(|(id, tags)| (id, encode(tags))));
         self.shared().command(|state, now| {
-            let node = &state.engine.node;
-            let members = members.into_iter().map(|(id, value)| {
+            let engine = &mut state.engine;
+            let own = engine.node.identity().clone();
+            let mut members = Vec::from_iter(members.into_iter().map(|(id, value)| {
                 let member = MemberView::new(id, State::Alive, false);
-                Arc::new(member.with_meta(value.as_ref(), node.meta_decoder()))
-            });
-            let expected = Expected::new(now, node.identity(), members.collect());
-            state.engine.start_view().expect(expected);
+                Arc::new(member.with_meta(value.as_ref(), engine.node.meta_decoder()))
+            }));
+            let publisher = engine.start_view();
+            for (first_start, saved) in outages {
+                let awaited = members.extract_if(.., |member| saved.contains(&member.id));
+                let awaited = awaited.collect();
+                publisher.expect(Expected::new(now, &own, first_start, saved, awaited));
+            }
+            let saved = members.iter().map(|member| member.id.clone()).collect();
+            publisher.expect(Expected::new(now, &own, own.generation(), saved, members));
         });
+    }
+
+    /// Returns the outages after which a member is still expected or missing. Each has this node's
+    /// first generation after it, and the peers that were active before it.
+    #[doc(hidden)] // Only for foca-agent.
+    #[must_use]
+    pub fn outages(&self) -> Vec<(u64, Vec<I>)> {
+        let state = self.shared().lock();
+        let Some(publisher) = state.engine.publisher() else {
+            return Vec::new();
+        };
+        let departed = &publisher.departed;
+        let is_listed = |id: &I| departed.get(id).is_some();
+        let is_open = |it: &&Expected<I>| !it.members.is_empty() || it.saved.iter().any(is_listed);
+        let open = departed.expected.iter().filter(is_open);
+        open.map(|it| (it.first_start, it.saved.clone())).collect()
     }
 
     /// Returns the members that this node still [expects](Self::expect_members). Save them with the
@@ -145,9 +180,9 @@ where
     #[must_use]
     pub fn expected_members(&self) -> Vec<Arc<MemberView<I>>> {
         let state = self.shared().lock();
-        let publisher = state.engine.publisher();
-        let expected = publisher.and_then(|publisher| publisher.departed.expected.as_ref());
-        expected.map_or_else(Vec::new, |expected| expected.members.clone())
+        let publisher = state.engine.publisher().into_iter();
+        let outages = publisher.flat_map(|publisher| &publisher.departed.expected);
+        outages.flat_map(|it| it.members.clone()).collect()
     }
 }
 

@@ -37,8 +37,8 @@ pub(crate) struct Departed<I: Identity> {
     left: Queue<I>,
     meta_bytes: usize,
     pub(super) names: Names,
-    /// `None` once this node has met one that kept running.
-    pub(crate) expected: Option<Box<Expected<I>>>,
+    /// One entry for each outage, until this node meets a peer that ran during it.
+    pub(crate) expected: Vec<Expected<I>>,
     /// The identities that the application forgot within [`FORGET_WINDOW`], and when. At most
     /// [`GONE_MAX`].
     forgotten: VecDeque<(Instant, I)>,
@@ -57,7 +57,7 @@ impl<I: Identity> Departed<I> {
             left: VecDeque::new(),
             meta_bytes: 0,
             names: Names::default(),
-            expected: None,
+            expected: Vec::new(),
             forgotten: VecDeque::new(),
             dropped: 0,
             names_forgotten: 0,
@@ -146,15 +146,15 @@ impl<I: Identity> Departed<I> {
         }
     }
 
-    /// Records that `member` is active. If it kept running, no saved peer counts as missing.
+    /// Records that `member` is active. If it ran during an outage, none of the peers that were
+    /// saved then counts as missing.
     pub(crate) fn update_expected(&mut self, member: &MemberView<I>) {
-        let Some(expected) = &mut self.expected else {
-            return;
-        };
-        expected.on_identified(member);
-        if expected.is_witness(&member.id) {
-            self.expected = None;
-            self.remove_if(MemberView::is_missing);
+        for expected in &mut self.expected {
+            expected.on_identified(member);
+        }
+        let is_witnessed = |expected: &mut Expected<I>| expected.is_witness(&member.id);
+        for expected in Vec::from_iter(self.expected.extract_if(.., is_witnessed)) {
+            self.remove_if(|missing| expected.saved.contains(&missing.id));
         }
     }
 
@@ -196,7 +196,7 @@ impl<I: Identity> Departed<I> {
         &mut self,
         is_removed: impl Fn(&MemberView<I>) -> bool,
     ) -> Vec<Arc<MemberView<I>>> {
-        if let Some(expected) = &mut self.expected {
+        for expected in &mut self.expected {
             expected.members.retain(|member| !is_removed(member));
         }
         let mut removed = Vec::new();
@@ -228,7 +228,7 @@ impl<I: Identity> Departed<I> {
     /// Returns the time at which the next entry expires, or the expected members are overdue.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let first = self.failed.front().into_iter().chain(self.left.front());
-        let overdue = self.expected.as_deref().and_then(Expected::poll_timeout);
+        let overdue = self.expected.iter().filter_map(Expected::poll_timeout);
         first.map(|(expiry, _)| *expiry).chain(overdue).min()
     }
 

@@ -1,4 +1,4 @@
-//! Peers that were active before this node restarted, and have yet to reappear.
+//! Peers that were active before an outage of this node, and have yet to reappear.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,40 +12,53 @@ use crate::MemberView;
 /// does not follow the probe period.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The peers of one outage. The node may restart again before they are all accounted for.
 pub(crate) struct Expected<I> {
-    /// The saved peers that have neither reappeared nor been listed as missing.
+    /// The generation of this node's first process after the outage.
+    pub(crate) first_start: u64,
+    /// The processes that were active before the outage.
+    pub(crate) saved: Vec<I>,
+    /// The named ones that have neither reappeared nor been listed as missing.
     pub(crate) members: Vec<Arc<MemberView<I>>>,
     deadline: Instant,
-    saved: Vec<I>,
-    /// The generations of processes that started after the saved ones, and well before this node.
+    /// The generations of processes that started after the saved ones, and well before the outage
+    /// ended.
     earlier: Range<u64>,
 }
 
 impl<I: Identity> Expected<I> {
-    pub(crate) fn new(now: Instant, own: &I, members: Vec<Arc<MemberView<I>>>) -> Self {
-        let saved = Vec::from_iter(members.iter().map(|member| member.id.clone()));
+    pub(crate) fn new(
+        now: Instant,
+        own: &I,
+        first_start: u64,
+        saved: Vec<I>,
+        mut members: Vec<Arc<MemberView<I>>>,
+    ) -> Self {
+        // An unnamed member that returns at another address could not be recognised.
+        members.retain(|member| !member.name().is_empty());
+        let waited = Duration::from_millis(own.generation().saturating_sub(first_start));
+        // If this node was stopped at the deadline, its peers may have been stopped too.
+        let remaining = RETURN_TIMEOUT.checked_sub(waited).unwrap_or(RETURN_TIMEOUT);
         let newest = saved.iter().map(Identity::generation).max();
         let margin = RETURN_TIMEOUT.as_millis() as u64;
         Self {
-            members,
-            deadline: now + RETURN_TIMEOUT,
+            first_start,
             saved,
-            earlier: newest.unwrap_or(u64::MAX)..own.generation().saturating_sub(margin),
+            members,
+            deadline: now + remaining,
+            earlier: newest.unwrap_or(u64::MAX)..first_start.saturating_sub(margin),
         }
     }
 
-    /// Returns whether the peer `id` ran while this node did not. It then knows better who has
-    /// failed, left or been forgotten.
+    /// Returns whether the peer `id` ran during the outage. It then knows better who has failed,
+    /// left or been forgotten.
     pub(crate) fn is_witness(&self, id: &I) -> bool {
         self.saved.contains(id) || self.earlier.contains(&id.generation())
     }
 
     /// Stops waiting for the active `member`, even if it has another address now.
     pub(crate) fn on_identified(&mut self, member: &MemberView<I>) {
-        self.members.retain(|saved| {
-            let has_name = !saved.name().is_empty() && saved.name() == member.name();
-            !has_name && !member.continues(saved)
-        });
+        self.members.retain(|saved| saved.name() != member.name());
     }
 
     /// Removes and returns the members whose time has passed.

@@ -236,7 +236,7 @@ impl<I: Addressable> Publisher<I> {
 
     /// Starts waiting for saved peers. Some may have reappeared already.
     pub(crate) fn expect(&mut self, expected: Expected<I>) {
-        self.departed.expected = Some(Box::new(expected));
+        self.departed.expected.push(expected);
         for member in self.view.iter().filter(|member| !member.is_pending()) {
             self.departed.update_expected(member);
         }
@@ -244,10 +244,8 @@ impl<I: Addressable> Publisher<I> {
 
     /// Lists the expected members that are overdue as down.
     fn list_missing<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
-        let Some(expected) = &mut self.departed.expected else {
-            return;
-        };
-        for saved in expected.take_overdue(node.now()) {
+        let outages = self.departed.expected.iter_mut();
+        for saved in Vec::from_iter(outages.flat_map(|it| it.take_overdue(node.now()))) {
             let addr = saved.id.addr();
             // A tombstone shows that a peer saw the departure, and the member may have been
             // forgotten since.

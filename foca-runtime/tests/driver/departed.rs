@@ -358,3 +358,91 @@ fn member_that_is_forgotten_during_the_wait_is_not_missing() {
     net.run(&mut [&mut first], 70 * SECOND);
     assert_eq!(missing(&first), ["db1"]);
 }
+
+#[test]
+fn unnamed_member_is_never_missing() {
+    let net = Net::new();
+    let mut first = start_named(&net, 0, AFTER, "db0");
+    let saved = NodeId::new(Net::addr(2), BEFORE);
+    first.handle.expect_members([(saved, [("role", "db")])]);
+    net.run(&mut [&mut first], 70 * SECOND);
+    assert_eq!(first.handle.view().gone().count(), 0);
+    assert_eq!(first.handle.outages(), []);
+}
+
+/// Restarts the `n`th member `seconds` after the outage, with what an agent would save.
+fn restart_with_state(net: &Net, member: Member, n: u16, seconds: u64) -> Member {
+    let (view, outages) = (member.handle.view(), member.handle.outages());
+    let mut active = member.handle.expected_members();
+    active.extend(view.roster().filter(|it| it.state.is_active() && !it.is_me));
+    drop(member);
+    let member = start_named(net, n, AFTER + seconds * 1_000, &format!("db{n}"));
+    for down in view.gone() {
+        let tags = down.tags().clone();
+        member.handle.remember(&down.id, down.since(), tags);
+    }
+    let active = active.iter().map(|it| (it.id, it.tags().clone()));
+    member.handle.expect_members_after(outages, active);
+    member
+}
+
+fn down(member: &Member) -> Vec<String> {
+    let view = member.handle.view();
+    view.gone().map(|member| member.name().to_owned()).collect()
+}
+
+#[test]
+fn false_alarm_ends_although_the_node_has_restarted() {
+    // The peer is the saved process, or has replaced it during the outage.
+    for generation in [BEFORE, AFTER - 61_000] {
+        let net = Net::new();
+        net.cut(&[0], &[1]);
+        let mut peer = start_named(&net, 1, generation, "db1");
+        let mut first = restart_expecting(&net);
+        net.run(&mut [&mut first, &mut peer], 70 * SECOND);
+        let mut first = restart_with_state(&net, first, 0, 70);
+        net.run(&mut [&mut first, &mut peer], SECOND);
+        assert_eq!(down(&first), ["db1", "db2"]);
+        net.heal();
+        net.run(&mut [&mut first, &mut peer], 20 * SECOND);
+        assert_eq!(down(&first), [""; 0]);
+        assert_eq!(first.handle.outages(), []);
+    }
+}
+
+#[test]
+fn restarts_neither_hide_nor_delay_nor_end_a_real_alarm() {
+    let net = Net::new();
+    let mut first = restart_expecting(&net);
+    let mut second = start_named(&net, 1, AFTER, "db1");
+    net.run(&mut [&mut first, &mut second], 20 * SECOND);
+    let mut first = restart_with_state(&net, first, 0, 20);
+    net.run(&mut [&mut first, &mut second], 10 * SECOND);
+    let mut second = restart_with_state(&net, second, 1, 30);
+    net.run(&mut [&mut first, &mut second], 29 * SECOND);
+    assert_eq!(down(&first), [""; 0]);
+    net.run(&mut [&mut first, &mut second], 2 * SECOND);
+    assert_eq!(missing(&first), ["db2"]);
+    let since = |member: &Member| member.handle.view().gone().next().map(|it| it.since());
+    let raised = since(&first);
+
+    // The peer has now run for over a minute, but not since before the outage.
+    net.run(&mut [&mut first, &mut second], 139 * SECOND);
+    let mut first = restart_with_state(&net, first, 0, 200);
+    net.run(&mut [&mut first, &mut second], 70 * SECOND);
+    assert_eq!(down(&first), ["db2"]);
+    assert_eq!(since(&first), raised);
+    assert_eq!(missing(&first), [""; 0], "it is not reported again");
+}
+
+#[test]
+fn node_that_was_stopped_at_the_deadline_waits_for_another_minute() {
+    let net = Net::new();
+    let mut first = restart_expecting(&net);
+    net.run(&mut [&mut first], 30 * SECOND);
+    let mut first = restart_with_state(&net, first, 0, 3_600);
+    net.run(&mut [&mut first], 59 * SECOND);
+    assert_eq!(down(&first), [""; 0]);
+    net.run(&mut [&mut first], 2 * SECOND);
+    assert_eq!(missing(&first), ["db1", "db2"]);
+}
