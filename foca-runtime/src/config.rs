@@ -15,6 +15,7 @@ use serde::Serialize;
 use crate::crypto::config::EnvelopeConfig;
 use crate::join::address_watch::AddressProbe;
 use crate::join::announcer::Announcer;
+use crate::join::loopback::is_loopback;
 use crate::join::progress::JoinProgress;
 use crate::join::resolver::Resolver;
 use crate::join::schedule::SeedSchedule;
@@ -241,8 +242,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// [`Addresses::seeds`](crate::Addresses::seeds).
     ///
     /// The node announces itself to them at startup and while it knows no active peer. After that,
-    /// inactive seeds are retried every [`seed_period`](Self::seed_period), and seeds that have
-    /// never responded are retried sooner, with backoff.
+    /// a seed that has not responded or has departed is retried with a backoff of up to
+    /// [`seed_period`](Self::seed_period).
     ///
     /// Any address that reaches a member works, not only its advertised one. The list may include
     /// the node's own addresses, so all nodes can share one list.
@@ -254,9 +255,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// Adds seeds by host name, as `HOST:PORT`. The names need not resolve yet. With `join`, use
     /// [`Addresses::seeds`](crate::Addresses::seeds).
     ///
-    /// They are resolved on background threads at startup, while the node knows no active peer, and
-    /// every [`seed_period`](Self::seed_period). Every address in the node's own address family is
-    /// a seed until a later lookup replaces it.
+    /// They are resolved on background threads whenever seeds are retried, and at least every
+    /// [`seed_period`](Self::seed_period). Every address in the node's own address family is a seed
+    /// until a later lookup replaces it.
     pub fn seed_names(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self
     where
         I::Addr: From<SocketAddr>,
@@ -290,7 +291,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Sets the interval between attempts to reach a seed that is not an active member.
+    /// Sets the longest interval between attempts to reach a seed that is not an active member.
     pub fn seed_period(mut self, seed_period: Duration) -> Self {
         self.common.seed_period = seed_period;
         self
@@ -308,6 +309,10 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
 
     /// Sets how long members that failed or left stay in [`View::gone`](crate::View::gone). The
     /// default is zero.
+    ///
+    /// They keep their keys in a [ring](crate::View::ring), so use this with rings only if names
+    /// return, as in a StatefulSet. If new names replace them, as in a Deployment, keys have no
+    /// owner for this long.
     ///
     /// Only departures after the first call to [`Handle::view`](crate::Handle::view),
     /// [`watch`](crate::Handle::watch) or [`ready`](crate::Handle::ready) are retained.
@@ -369,7 +374,10 @@ impl<I: Addressable, C> CommonConfig<I, C> {
         let seeds = self.seeds.iter().map(normalize);
         let names = std::mem::take(&mut self.seed_names);
         let schedule = SeedSchedule::new(now, seeds, names, self.seed_period, random);
-        let announcer = Announcer::new(schedule, self.addr_of, progress.expects_peers());
+        let mut announcer = Announcer::new(schedule, self.addr_of, progress.expects_peers());
+        for seed in &self.seeds {
+            announcer.loopback.check(now, &self.identity, seed);
+        }
         Join::new(announcer, progress)
     }
 
@@ -380,8 +388,7 @@ impl<I: Addressable, C> CommonConfig<I, C> {
         }
         let addr = self.identity.endpoint();
         let socket = self.identity.addr().to_socket_addr();
-        let is_loopback = socket.is_some_and(|addr| addr.ip().to_canonical().is_loopback());
-        if self.envelope_config.is_open(&self.config) && !is_loopback {
+        if self.envelope_config.is_open(&self.config) && !socket.is_some_and(is_loopback) {
             tracing::warn!(
                 "nothing is encrypted or authenticated: any host that can send to {addr} can \
                  join the cluster and forge updates; set the same `secret` on all members"

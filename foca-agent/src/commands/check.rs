@@ -21,8 +21,9 @@ use crate::tags::parse as tags;
 use crate::util::stdout::put;
 use crate::{Failure, srv};
 
-/// Placeholder for the advertised address, used if the real one cannot be detected yet.
-const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
+/// Placeholder for the advertised address, used if the real one cannot be detected yet. It is
+/// reserved for documentation; a loopback address would cause a warning about the seeds.
+const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 1);
 
 /// Validates the options and the files that they name, and prints the effective settings, omitting
 /// the secret.
@@ -47,7 +48,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let saved_peers = startup.state.seeds(bind);
     let advertised = addresses.check(&saved_peers).await?;
     Files::probe(options, &startup.state)?;
-    // Build a node, because only a node checks that the name and all tags fit the size limit.
+    // Build a node, because only a node checks the size of the tags, and seeds on other hosts.
     let config = startup
         .configure(
             options,

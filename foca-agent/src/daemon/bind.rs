@@ -82,21 +82,17 @@ impl Addresses {
         }
         let inner = self.inner.clone().route_hints(saved_peers.iter().copied());
         let once = inner.route_timeout(Duration::ZERO);
-        let addr = match once.advertised(bound).await {
+        match once.advertised(bound).await {
             Ok(addr) => {
                 warn_if_misadvertised(bound, addr);
-                Some(addr)
+                Ok(Some(addr))
             }
             Err(error @ AddressError::NoRoute { .. }) => {
                 warn!("{error}: the agent would wait for one");
-                None
+                Ok(None)
             }
-            Err(error) => return Err(unusable(error)),
-        };
-        for seed in &self.seeds {
-            warn_if_unreachable(bound, seed);
+            Err(error) => Err(unusable(error)),
         }
-        Ok(addr)
     }
 
     /// Binds and returns the node's sockets. Also validates the advertised address and the seeds
@@ -148,7 +144,6 @@ pub(crate) fn log_startup(
     }
     warn_if_misadvertised(*bound, addr);
     for seed in seeds {
-        warn_if_unreachable(*bound, seed);
         info!("announcing to {seed}");
     }
     for seed in srv_seeds {
@@ -179,16 +174,6 @@ fn warn_if_misadvertised(bound: SocketAddr, advertised: SocketAddr) {
             "a socket bound to {} does not receive what peers send to {ip}, unless that is \
              forwarded: bind to {ip} or to a wildcard",
             bound.ip()
-        );
-    }
-}
-
-fn warn_if_unreachable(bound: SocketAddr, seed: &Seed) {
-    let is_remote = |seed: SocketAddr| !seed.ip().is_loopback();
-    if bound.ip().is_loopback() && seed.addr().is_some_and(is_remote) {
-        warn!(
-            "a socket bound to {bound} cannot reach other hosts, such as {seed}: bind to \
-             an address that they can reach, or to a wildcard such as 0.0.0.0"
         );
     }
 }

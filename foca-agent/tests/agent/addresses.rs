@@ -6,6 +6,10 @@ use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use foca_runtime_tokio::io::Instant;
+use foca_runtime_tokio::protocol::{Member, Node};
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
+
 use crate::harness::{
     Agent, KillOnDrop, Lines, TIMEOUT, command, directory, has_tool, is_in_namespace,
     run_to_completion, signal, wait_until,
@@ -525,4 +529,50 @@ fn interface_and_subnet_prefer_the_address_that_is_a_seed() {
     chosen("-i 10.0.0.0/8 -a 10.1.0.100 -a 10.1.0.2", "10.1.0.2:7946");
     assert_undetermined("-i eth0 -a 10.1.0.9", "ambiguous");
     assert_undetermined("-i eth0 -a 10.1.0.1 -a 10.1.0.2", "ambiguous");
+}
+
+/// The check is the runtime's, and is tested here because it needs a namespace.
+#[test]
+fn loopback_member_is_warned_only_about_other_hosts() {
+    const WARNING: &str = "cannot reach other hosts, such as 10.1.0.2:7946";
+    if !is_isolated("addresses::loopback_member_is_warned_only_about_other_hosts") {
+        return;
+    }
+    let directory = directory("loopback");
+    run(&interface("lan", "10.1.0.1/24"));
+    for (line, is_warned) in [
+        ("127.0.0.1 -a 10.1.0.2", true),
+        ("0.0.0.0 -i 127.0.0.1 -a 10.1.0.2", true),
+        ("127.0.0.1 -a 10.1.0.1:7000", false),
+        ("0.0.0.0 -a 10.1.0.2", false),
+        ("0.0.0.0 -a 10.2.0.2", false),
+    ] {
+        let (_, log) = outcome(&format!("{line} --check"));
+        assert_eq!(log.contains("loopback address"), is_warned, "{line}: {log}");
+    }
+
+    let id = |addr_text| NodeId::starting_now(addr(addr_text));
+    let start = |seeds: &[&str]| {
+        let config = NodeConfig::new(id("127.0.0.1:7000"), PostcardCodec);
+        let config = config.seed_names(seeds.iter().copied());
+        Node::new(config, Instant::ZERO).expect("a valid configuration")
+    };
+    let path = directory.join("log");
+    let file = fs::File::create(&path).expect("a file");
+    tracing_subscriber::fmt().with_writer(file).init();
+    let log = || fs::read_to_string(&path).expect("the log");
+    let mut node = start(&[]);
+    for (peer, warnings) in [("10.1.0.1:7946", 0), ("10.1.0.2:7946", 1)] {
+        node.merge(Instant::ZERO, [Member::alive(id(peer))]);
+        while node.poll_event().is_some() {}
+        assert_eq!(log().matches("loopback address").count(), warnings);
+    }
+
+    let mut node = start(&["far:7946"]);
+    node.handle_lookup(Instant::ZERO, "far:7946", Ok(vec![addr("10.1.0.2:7946")]));
+    for second in 0..50 {
+        node.handle_timeout(Instant::from_micros(second * 1_000_000));
+    }
+    assert_eq!(log().matches(WARNING).count(), 2, "{}", log());
+    assert!(!log().contains("all is well"), "{}", log());
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Instant, Status};
 
+use crate::join::loopback::{LoopbackCheck, is_cut_off, is_loopback};
 use crate::join::progress::Cause;
 use crate::join::readiness::list_seeds;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
@@ -28,6 +29,7 @@ const ADDED_SEED_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Announcer<I: Addressable, C, B> {
     pub(crate) schedule: SeedSchedule<I::Addr>,
+    pub(crate) loopback: LoopbackCheck,
     /// Converts the addresses that a seed name resolves to.
     addr_of: Option<fn(SocketAddr) -> I::Addr>,
     /// The addresses to which the application recently sent join requests. A redirect in response
@@ -42,13 +44,14 @@ pub(crate) struct Announcer<I: Addressable, C, B> {
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
-    pub(crate) const fn new(
+    pub(crate) fn new(
         schedule: SeedSchedule<I::Addr>,
         addr_of: Option<fn(SocketAddr) -> I::Addr>,
         expects_peers: bool,
     ) -> Self {
         Self {
             schedule,
+            loopback: LoopbackCheck::default(),
             addr_of,
             joins: VecDeque::new(),
             awaits_contact: expects_peers,
@@ -206,7 +209,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
     /// node does not count, because it may be a load balancer that picks another member next time.
     fn is_self(&self, foca: &Foca<I, C, B>, seed: &I::Addr) -> bool {
         let own = foca.identity().addr();
-        let is_loopback = |addr: SocketAddr| addr.ip().to_canonical().is_loopback();
         seed == own
             || self.schedule.resolve(seed) == own && seed.to_socket_addr().is_some_and(is_loopback)
     }
@@ -219,6 +221,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             } else if !self.is_active(foca, self.schedule.resolve(&seed))
                 && !self.is_self(foca, &seed)
             {
+                self.loopback.check(now, foca.identity(), &seed);
                 // If the send queue is full, the next round retries.
                 let _ = foca.announce(now, &seed);
             }
@@ -294,6 +297,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
         match named.map(|(_, addrs)| addrs).or(addr) {
             Some([]) => Cause::Unresolved,
             Some(addrs) if addrs.iter().all(is_looped) => Cause::Looped,
+            Some(addrs) if addrs.iter().all(|addr| is_cut_off(foca.identity(), addr)) => {
+                Cause::Loopback
+            }
             Some(_) | None => Cause::Unknown,
         }
     }

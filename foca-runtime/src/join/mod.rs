@@ -2,6 +2,7 @@
 
 pub(crate) mod address_watch;
 pub(crate) mod announcer;
+pub(crate) mod loopback;
 pub(crate) mod metadata_wait;
 pub(crate) mod progress;
 pub(crate) mod readiness;

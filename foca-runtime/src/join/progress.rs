@@ -31,6 +31,8 @@ pub(crate) enum Cause {
     Unresolved,
     /// Join requests to it come back to this node.
     Looped,
+    /// It is on another host, and this node has a loopback address.
+    Loopback,
 }
 
 /// The progress of a node from startup to readiness.
@@ -270,6 +272,7 @@ impl JoinProgress {
                     "no member runs there, it has another secret or cluster name, it uses another transport, it runs \
                      version 0.1.0 and advertises another address, or it cannot send to our address {addr}"
                 ),
+                Cause::Loopback => continue, // It has its own warning.
                 Cause::Unresolved => "name resolution has found no usable address",
                 Cause::Looped => {
                     "it leads back to this node, and a load balancer or service address keeps doing so over UDP: \

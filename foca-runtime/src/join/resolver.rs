@@ -83,6 +83,7 @@ impl Lookup {
         while self.running.len() < LOOKUPS_MAX
             && let Some(name) = self.waiting.pop_front()
         {
+            tracing::debug!(seed = name, "resolving");
             self.running.insert(name.clone());
             let resolver = self.resolver.clone();
             let mut pending = Pending {

@@ -14,17 +14,17 @@ const INTERVAL_MIN: Duration = Duration::from_millis(1);
 /// The seeds of a node, and when to contact them next.
 ///
 /// While the node knows no active peer, the backoff is `Config::announce_pause`. After it has
-/// joined, seeds that never responded are retried with a backoff capped at `period`, because the
-/// established cluster may be reachable only through one of them. Once the backoff has ended,
-/// inactive seeds are tried every `period`, which merges halves of a cluster that never met or have
-/// forgotten each other. Jitter shortens each interval by up to half, so that nodes that start
-/// together do not retry together.
+/// joined, seeds that never responded or have departed are retried with a backoff capped at
+/// `period`, because the established cluster may be reachable only through one of them, and a seed
+/// that restarts may know of no member. Once the backoff has ended, inactive seeds are tried every
+/// `period`, which merges halves of a cluster that never met or have forgotten each other. Jitter
+/// shortens each interval by up to half, so that nodes that start together do not retry together.
 pub(crate) struct SeedSchedule<A> {
     addrs: Vec<A>,
     names: BTreeMap<String, Name<A>>,
     /// Whether the configuration has a seed that needs no lookup.
     pub(crate) has_configured_addr: bool,
-    /// Seeds that have not responded since the node started or rejoined.
+    /// Seeds that have not responded since they departed, or since the node started or rejoined.
     unresponsive: BTreeSet<A>,
     /// Seeds without a completed join handshake in either direction since the node started or
     /// rejoined.
@@ -39,8 +39,8 @@ pub(crate) struct SeedSchedule<A> {
     cursor: usize,
     due: Option<Instant>,
     status: Status,
-    /// Number of rounds of join requests since the node's status changed, which determines the
-    /// backoff.
+    /// Number of rounds of join requests since the node's status changed or a seed departed, which
+    /// determines the backoff.
     attempts: u32,
     period: Duration,
     random: u64,
@@ -123,6 +123,17 @@ impl<A: Clone + Ord> SeedSchedule<A> {
         self.attempts = 0;
         self.is_retrying = status == Status::Joined;
         self.due = matches!(status, Status::Alone | Status::Joined).then_some(now);
+    }
+
+    /// Restarts the backoff if the member at `addr`, which has departed, is a seed.
+    pub(crate) fn on_departed(&mut self, now: Instant, addr: &A, config: &Config) {
+        let leads_there = |seed: &&A| self.resolve(seed) == addr;
+        let seeds: Vec<A> = self.iter().filter(leads_there).cloned().collect();
+        if !seeds.is_empty() {
+            self.unresponsive.extend(seeds);
+            self.attempts = 0;
+            self.schedule(now, config);
+        }
     }
 
     /// Iterates over the seeds that were given as addresses.

@@ -1,6 +1,6 @@
 //! The join state of a node, which connects its join requests to its readiness.
 
-use foca_core::{Broadcasts, Codec, Evidence, Foca, Instant, JoinSignal, Status};
+use foca_core::{Broadcasts, Codec, Event, Evidence, Foca, Instant, JoinSignal, Status};
 use foca_meta::Meta;
 
 use crate::Addressable;
@@ -52,6 +52,17 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         }
         if let Some(signal) = signal {
             self.handle_signal(now, foca, signal);
+        }
+    }
+
+    pub(crate) fn on_event(&mut self, now: Instant, foca: &Foca<I, C, B>, event: &Event<I>) {
+        let announcer = &mut self.announcer;
+        if let Event::MemberUp(id) = event {
+            announcer.loopback.check(now, foca.identity(), id.addr());
+        } else if let Event::MemberLeft(id) | Event::MemberDown(id) = event {
+            announcer
+                .schedule
+                .on_departed(now, id.addr(), foca.config());
         }
     }
 

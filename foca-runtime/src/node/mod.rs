@@ -354,6 +354,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if let Some(meta) = &mut self.extension.meta {
             meta.handle_event(self.now, &event, &self.foca);
         }
+        self.joining.on_event(self.now, &self.foca, &event);
         if event == Event::Left {
             self.leaving.advance(Stage::Notifying, Stage::Notified);
         }

@@ -13,8 +13,9 @@ impl<I: Addressable> View<I> {
     ///
     /// Members are hashed by [name](MemberView::name), or by address if unnamed. The tag `zone`
     /// spreads replicas across zones, and the tag `weight` sets a member's share. A member in
-    /// [`gone`](Self::gone) keeps its keys but is not listed as an owner. A
-    /// [pending](MemberView::is_pending) member has no keys yet, so a restart moves none.
+    /// [`gone`](Self::gone) keeps its keys but is not listed as an owner, so retain departed
+    /// members only if their names return. A [pending](MemberView::is_pending) member has no keys
+    /// yet, so a restart moves none.
     ///
     /// A ring that was used recently is updated rather than rebuilt, but each call runs `belongs` on
     /// every member. [`cached_ring`](Self::cached_ring) avoids that.
