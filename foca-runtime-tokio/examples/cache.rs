@@ -8,9 +8,11 @@
 //! ZONE=b cargo run -p foca-runtime-tokio --example cache -- 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 //!
-//! Type `KEY=VALUE` in one and `KEY` in the other. Ctrl-D leaves the cluster. A member that
-//! restarts within 30 seconds gets its values back. `NAME` identifies a member across restarts and
-//! defaults to its address.
+//! Type `KEY=VALUE` in one and `KEY` in the other. Ctrl-D leaves the cluster. `NAME` decides which
+//! keys a member owns, and defaults to its address.
+//!
+//! Values get new owners as soon as a member departs, so it does not matter whether its name
+//! returns.
 
 use std::collections::HashMap;
 use std::env;
@@ -49,7 +51,6 @@ fn join(settings: Settings, shard: &Shard) -> io::Result<Handle> {
         .seeds(settings.seeds)
         .name(settings.name)
         .tags([("zone", settings.zone)])
-        .retain_departed(Duration::from_secs(30))
         .join_timeout(Duration::from_secs(3))
         .meta(shard);
     let (node, _task) = spawn(io, config)?;
@@ -124,7 +125,7 @@ fn replicate(view: &View, key: &str, write: &str) {
     }
 }
 
-/// Transfers values to their new owners whenever the ring changes.
+/// Transfers values to their new owners whenever the ring changes, and when this member leaves.
 ///
 /// Transfers use blocking I/O, so this should not share a thread with other tasks.
 pub(crate) async fn rebalance(node: &Handle, values: &Values) {
@@ -135,13 +136,13 @@ pub(crate) async fn rebalance(node: &Handle, values: &Values) {
             .changes
             .iter()
             .for_each(|change| println!("{change}"));
-        if update.view.me().is_none() {
-            break;
-        }
         let after = ring(&update.view);
         // A failed transfer is retried on the next membership change.
         if after != before && transfer(values, &before, &after).is_ok() {
             before = after;
+        }
+        if update.view.me().is_none() {
+            break;
         }
     }
 }
@@ -149,11 +150,17 @@ pub(crate) async fn rebalance(node: &Handle, values: &Values) {
 fn transfer(values: &Values, before: &Ring, after: &Ring) -> io::Result<()> {
     let all = values.lock().expect("lock poisoned").clone();
     for (key, (written, value)) in all {
-        for owner in after.moved(before, &key, REPLICAS) {
+        let owners = after.owners(&key, REPLICAS);
+        let is_owner = owners.iter().any(|owner| owner.is_me);
+        // Before it drops a value, a member makes sure that all owners have it.
+        let receivers = match is_owner {
+            true => after.moved(before, &key, REPLICAS),
+            false => owners,
+        };
+        for owner in receivers {
             request(owner, &format!("{key}={value}\n{written}"))?;
         }
-        let owners = after.owners(&key, REPLICAS);
-        if !owners.iter().any(|owner| owner.is_me) {
+        if !is_owner {
             values.lock().expect("lock poisoned").remove(&key);
         }
     }

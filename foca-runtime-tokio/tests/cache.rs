@@ -113,7 +113,38 @@ async fn rolling_restart_misses_no_value() -> io::Result<()> {
     Ok(())
 }
 
-/// A crashed member's keys are reassigned once its retention period expires.
+#[tokio::test(start_paused = true)]
+async fn replacement_under_new_names_misses_no_value() -> io::Result<()> {
+    let mut nodes = cluster().await?;
+    let mut written = Written::new();
+    for key in keys() {
+        write(&nodes[0], &mut written, key, "first".to_owned());
+    }
+    for (name, zone) in MEMBERS {
+        nodes.push(start_node((&format!("new-{name}"), zone), &nodes).await?);
+        sleep(Duration::from_secs(1)).await;
+        nodes.remove(0).leave_gracefully(TIMEOUT).await?;
+        sleep(Duration::from_secs(1)).await;
+    }
+    check(&nodes, &mut written).await
+}
+
+/// Some keys have both of their owners among the members that leave.
+#[tokio::test(start_paused = true)]
+async fn members_that_leave_together_hand_their_values_over() -> io::Result<()> {
+    let mut nodes = cluster().await?;
+    let mut written = Written::new();
+    for key in keys() {
+        write(&nodes[0], &mut written, key, "first".to_owned());
+    }
+    check(&nodes, &mut written).await?;
+    for node in [nodes.remove(2), nodes.remove(0)] {
+        node.leave();
+    }
+    sleep(Duration::from_secs(2)).await;
+    check(&nodes, &mut written).await
+}
+
 #[tokio::test(start_paused = true)]
 async fn crashed_members_keys_are_reassigned() -> io::Result<()> {
     let mut nodes = cluster().await?;
@@ -126,8 +157,6 @@ async fn crashed_members_keys_are_reassigned() -> io::Result<()> {
         let ring = ring(&node.view());
         keys().map(|key| ring.owners(key, REPLICAS).len()).sum()
     };
-    sleep(Duration::from_secs(20)).await;
-    assert!(owners(&nodes[0]) < 32, "keys were reassigned too early");
     sleep(Duration::from_secs(20)).await;
     assert_eq!(owners(&nodes[0]), 32);
     check(&nodes, &mut written).await

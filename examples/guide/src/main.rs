@@ -33,7 +33,6 @@ fn configure(config: Builder, name: &str) -> Builder {
         .cluster("guide")
         .name(name)
         .tags([("role", "counter")])
-        .retain_departed(Duration::from_secs(30))
 }
 
 async fn start(name: &str, bind: &str, seeds: &[String]) -> Result<Handle> {
@@ -63,7 +62,7 @@ fn publish_load(node: &Handle, words: usize) -> Result<()> {
 
 fn owner(view: &View, word: &str) -> Option<NodeId> {
     let ring = view.cached_ring("counters", |member| member.tag("role") == "counter");
-    ring.owners(word, 2).first().map(|member| member.id)
+    ring.owners(word, 1).first().map(|member| member.id)
 }
 
 async fn nearest_owner(node: &Handle, word: &str) -> Option<(NodeId, Option<Duration>)> {

@@ -1,0 +1,8 @@
+//! Rollouts of the guide's service on a healthy network, with real drivers in virtual time.
+#![cfg(feature = "runtime")]
+
+mod cluster;
+mod guide;
+mod log;
+mod plans;
+mod seed_restart;
