@@ -22,7 +22,7 @@ async def until(condition: Callable[[], bool]) -> None:
     assert condition()
 
 
-def test_workers_divide_the_shards_and_take_over_after_a_leave() -> None:
+def test_workers_divide_the_shards_only_while_there_are_enough() -> None:
     (block,) = PAGE.read_text().split("```python\n")[1:]
     recipe: dict[str, Any] = {}
     exec(block.split("```")[0], recipe)
@@ -32,7 +32,7 @@ def test_workers_divide_the_shards_and_take_over_after_a_leave() -> None:
         def assign(mine: set[int]) -> None:
             shards[name] = mine
 
-        return asyncio.create_task(recipe["follow_shards"](node, assign))
+        return asyncio.create_task(recipe["follow_shards"](node, 2, assign))
 
     def is_divided() -> bool:
         a, b = shards.get("a", set()), shards.get("b", set())
@@ -41,10 +41,13 @@ def test_workers_divide_the_shards_and_take_over_after_a_leave() -> None:
     async def main() -> None:
         async with join("worker") as a, join("web", a.addr) as web:
             tasks = [follow(a, "a"), follow(web, "web")]
+            await until(lambda: shards == {"a": set(), "web": set()})
             async with join("worker", a.addr) as b:
                 tasks.append(follow(b, "b"))
-                await until(lambda: is_divided() and "web" in shards)
-            await until(lambda: shards == {"a": set(range(64)), "b": set(), "web": set()})
+                async with join("worker", a.addr):
+                    await until(lambda: bool(shards.get("b")) and not is_divided())
+                await until(is_divided)
+            await until(lambda: shards == {"a": set(), "b": set(), "web": set()})
         await asyncio.wait_for(asyncio.gather(*tasks), 20)
 
     asyncio.run(main())

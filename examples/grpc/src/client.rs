@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::channel::{Change, Channel};
 use tonic::{Code, Status};
 
-use crate::cluster::{endpoint, grpc_addr, is_serving};
+use crate::cluster::{endpoint, grpc_addr, is_serving, servers};
 use crate::proto::kv_client::KvClient;
 use crate::proto::{Command, Reply};
 
@@ -42,17 +42,23 @@ pub fn discover(node: &Handle) -> Channel {
 }
 
 /// Reads a key, or writes it if there is a value. Both are idempotent, so failures are retried.
-pub async fn execute(channel: &Channel, key: &str, value: Option<&str>) -> Result<Reply, Status> {
+pub async fn execute(
+    node: &Handle,
+    channel: &Channel,
+    key: &str,
+    value: Option<&str>,
+) -> Result<Reply, Status> {
     let mut client = KvClient::new(channel.clone());
-    let command = Command {
-        key: key.to_owned(),
-        value: value.map(str::to_owned),
-        is_forwarded: false,
-    };
     let start = Instant::now();
     let mut error = Status::deadline_exceeded("no server responded");
     while let Some(left) = DEADLINE.checked_sub(start.elapsed()) {
-        match timeout(left.min(ATTEMPT_TIMEOUT), client.execute(command.clone())).await {
+        let command = Command {
+            key: key.to_owned(),
+            value: value.map(str::to_owned),
+            is_forwarded: false,
+            servers: servers(&node.view()),
+        };
+        match timeout(left.min(ATTEMPT_TIMEOUT), client.execute(command)).await {
             Ok(Ok(reply)) => return Ok(reply.into_inner()),
             // The message is too large.
             Ok(Err(status)) if status.code() == Code::OutOfRange => return Err(status),

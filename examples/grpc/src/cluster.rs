@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use foca_runtime_tokio::{Addresses, Handle, MemberView, View, join};
+use foca_runtime_tokio::{Addresses, Handle, MemberView, Ring, SeedStatus, View, join};
 use tonic::transport::Endpoint;
 
 use crate::Result;
@@ -22,8 +22,10 @@ pub async fn start(bind: &str, seeds: &[String], grpc_port: Option<u16>) -> Resu
         config.cluster("kv").tags(tags).pause_tolerance(pause)
     })
     .await?;
-    // A server that is alone creates all shards, which only the first one should do.
-    if node.ready().await?.len() == 1 && !seeds.is_empty() {
+    // A server that is alone creates all shards, which only a seed should do.
+    let is_alone = node.ready().await?.len() == 1;
+    let statuses = Vec::from_iter(node.seeds().into_iter().map(|(_, status)| status));
+    if is_alone && !statuses.is_empty() && !statuses.contains(&SeedStatus::Local) {
         return Err(format!("no seed responded: {}", seeds.join(", ")).into());
     }
     Ok(node)
@@ -43,7 +45,10 @@ pub fn is_serving(member: &MemberView) -> bool {
 /// Returns the connection settings for a server.
 pub fn endpoint(addr: SocketAddr) -> Endpoint {
     let endpoint = Endpoint::from_shared(format!("http://{addr}")).expect("a valid URI");
-    endpoint.connect_timeout(Duration::from_secs(2))
+    // A move has no time limit, so only these pings reveal a broken connection.
+    endpoint
+        .connect_timeout(Duration::from_secs(2))
+        .http2_keep_alive_interval(Duration::from_secs(5))
 }
 
 /// Returns the shard of a key. The standard hasher would not do, because it may change with Rust.
@@ -52,16 +57,18 @@ pub fn shard_of(key: &str) -> u32 {
     key.bytes().fold(0, add) % SHARDS
 }
 
-/// Returns the server that should hold a shard.
-pub fn owner(view: &View, shard: u32) -> Option<MemberView> {
-    let ring = view.cached_ring("shards", is_serving);
-    ring.owners(shard.to_be_bytes(), 1).pop().cloned()
+/// Returns the assignment of shards to servers.
+pub fn ring(view: &View) -> Ring {
+    view.cached_ring("shards", is_serving)
 }
 
-/// Describes the servers in a view. Members with equal lists agree on all owners.
+/// Returns the server that should hold a shard.
+pub fn owner(view: &View, shard: u32) -> Option<MemberView> {
+    ring(view).owners(shard.to_be_bytes(), 1).pop().cloned()
+}
+
+/// Lists the servers that may have a copy of a shard, including drained ones.
 pub fn servers(view: &View) -> Vec<String> {
     let servers = view.iter().filter(|member| grpc_addr(member).is_some());
-    let mut list = Vec::from_iter(servers.map(|m| format!("{} {}", m.id, m.tag("drain"))));
-    list.sort();
-    list
+    servers.map(|member| member.id.to_string()).collect()
 }

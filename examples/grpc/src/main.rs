@@ -57,7 +57,7 @@ async fn run_client(bind: &str, seeds: &[String]) -> Result<()> {
     // This blocks only the main thread, which runs no other task.
     for line in io::stdin().lines().map_while(io::Result::ok) {
         let mut parts = line.splitn(2, '=');
-        match client::execute(&channel, parts.next().unwrap_or(""), parts.next()).await {
+        match client::execute(&node, &channel, parts.next().unwrap_or(""), parts.next()).await {
             Ok(reply) => println!("{}: {:?}", reply.holder, reply.value),
             Err(status) => eprintln!("error: {}", status.message()),
         }

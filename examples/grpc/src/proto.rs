@@ -19,6 +19,9 @@ pub struct Command {
     pub value: Option<String>,
     #[prost(bool, tag = "3")]
     pub is_forwarded: bool,
+    /// The servers in the client's view.
+    #[prost(string, repeated, tag = "4")]
+    pub servers: Vec<String>,
 }
 
 /// The key's value after a command, and the identity of the shard's holder.
@@ -47,6 +50,9 @@ pub struct FetchRequest {
     /// The servers in the sender's view.
     #[prost(string, repeated, tag = "2")]
     pub servers: Vec<String>,
+    /// The identity of the sender, which takes itself for the shard's owner.
+    #[prost(string, tag = "3")]
+    pub owner: String,
 }
 
 /// Asks a shard's owner whether the sender may delete its copy.

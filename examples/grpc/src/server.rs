@@ -10,22 +10,33 @@ use std::time::Duration;
 
 use foca_runtime_tokio::{Handle, MemberView, View};
 use tokio::sync::{Mutex, MutexGuard};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-use crate::cluster::{SHARDS, endpoint, grpc_addr, is_serving, owner, servers, shard_of};
+use crate::cluster::{SHARDS, endpoint, grpc_addr, is_serving, owner, ring, servers, shard_of};
 use crate::proto::kv_client::KvClient;
 use crate::proto::kv_server::Kv;
 use crate::proto::{Command, FetchRequest, ReleaseRequest, Reply, Shard};
 
-const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 struct Slot {
     /// Outlives a handover until the new holder confirms it, because the response may be lost.
     copy: Shard,
     is_held: bool,
+    /// The servers that were asked for their copies before this one became the holder.
+    asked: Vec<String>,
+}
+
+impl Slot {
+    /// Returns whether this server is the holder for a member that knows of `servers`. A shard that
+    /// was started empty may have data on a server that was unknown then.
+    fn is_held_among(&self, servers: &[String]) -> bool {
+        let was_asked = |server| self.asked.contains(server);
+        self.is_held && (self.copy.version > 0 || servers.iter().all(was_asked))
+    }
 }
 
 /// The shards of one server.
@@ -49,11 +60,12 @@ impl Server {
     pub async fn rebalance(&self) -> crate::Result<()> {
         loop {
             let view = self.node.view();
-            let before = servers(&view);
+            let before = (servers(&view), ring(&view));
+            let has_changed = |view: &View| (servers(view), ring(view)) != before;
             // Starting over also cancels requests to a server that has failed.
             tokio::select! {
                 () = self.follow_ring(&view) => return Ok(()),
-                changed = self.node.wait_until(|view| servers(view) != before) => changed?,
+                changed = self.node.wait_until(has_changed) => changed?,
             };
             self.channels.lock().await.clear();
         }
@@ -64,13 +76,11 @@ impl Server {
         loop {
             let mut error = None;
             for shard in 0..SHARDS {
-                let result = timeout(MOVE_TIMEOUT, self.move_shard(view, shard)).await;
-                let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("timed out")));
-                error = result.err().or(error);
+                error = self.move_shard(view, shard).await.err().or(error);
             }
             match error {
                 None if !view.me().is_some_and(is_serving) => return,
-                Some(error) if last_report.elapsed() > MOVE_TIMEOUT => {
+                Some(error) if last_report.elapsed() > REPORT_INTERVAL => {
                     eprintln!("cannot move a shard: {}", error.message());
                     last_report = Instant::now();
                 }
@@ -84,7 +94,10 @@ impl Server {
             Some(owner) if owner.is_me => self.acquire(view, shard).await,
             Some(owner) => self.hand_over(&owner, shard).await,
             // All servers are drained, so the data ends with them.
-            None => Ok(()),
+            None if !view.iter().any(is_serving) => Ok(()),
+            // With `retain_departed`, a failed server keeps its place in the ring.
+            None if self.slot(shard).await?.copy.version == 0 => Ok(()),
+            None => Err(Status::unavailable("its owner has departed")),
         }
     }
 
@@ -92,11 +105,17 @@ impl Server {
     async fn acquire(&self, view: &View, shard: u32) -> Result<(), Status> {
         // Requests for the shard wait for this lock.
         let mut slot = self.slot(shard).await?;
-        if slot.is_held {
+        let servers = servers(view);
+        if slot.is_held_among(&servers) {
             return Ok(());
         }
-        let servers = servers(view);
-        let request = FetchRequest { shard, servers };
+        slot.is_held = false;
+        let owner = self.node.identity().to_string();
+        let request = FetchRequest {
+            shard,
+            servers,
+            owner,
+        };
         // Views can skip steps, so an earlier ring would not reliably name the previous holder.
         let peers = Vec::from_iter(view.iter().filter(|m| !m.is_me).filter_map(grpc_addr));
         for addr in peers {
@@ -106,6 +125,7 @@ impl Server {
             }
         }
         slot.is_held = true;
+        slot.asked = request.servers;
         Ok(())
     }
 
@@ -147,7 +167,7 @@ impl Kv for Server {
         let mut command = request.into_inner();
         let shard = shard_of(&command.key);
         let mut slot = self.slot(shard).await?;
-        if slot.is_held {
+        if slot.is_held_among(&command.servers) {
             if let Some(value) = command.value {
                 slot.copy.entries.insert(command.key.clone(), value);
                 slot.copy.version += 1;
@@ -169,7 +189,9 @@ impl Kv for Server {
     async fn fetch(&self, request: Request<FetchRequest>) -> Result<Response<Shard>, Status> {
         let request = request.into_inner();
         // Otherwise the sender may not be the owner, or may not know the holder.
-        if request.servers != servers(&self.node.view()) {
+        let view = self.node.view();
+        let owner = owner(&view, request.shard).map(|owner| owner.id.to_string());
+        if request.servers != servers(&view) || owner != Some(request.owner) {
             return Err(Status::unavailable("the views differ"));
         }
         let mut slot = self.slot(request.shard).await?;

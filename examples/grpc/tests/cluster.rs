@@ -3,20 +3,26 @@
 #![cfg(unix)]
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::UdpSocket;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
 use foca_grpc_example::client::{discover, execute};
 use foca_grpc_example::cluster::{SHARDS, grpc_addr, is_serving, owner, shard_of, start};
+use foca_grpc_example::proto::kv_server::KvServer;
 use foca_grpc_example::proto::{Command as KvCommand, Reply, kv_client::KvClient};
-use foca_runtime_tokio::{Handle, View};
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use foca_grpc_example::server;
+use foca_runtime_tokio::{Addresses, Handle, View, join};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 use tonic::transport::Channel;
+use tonic::transport::server::TcpIncoming;
 
 const ANY: &str = "127.0.0.1:0";
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -24,9 +30,9 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The latest acknowledged value of each key.
 type Writes = BTreeMap<String, String>;
 
-fn kv(role: &str, seed: Option<&str>) -> Command {
+fn kv(role: &str, bind: &str, seed: Option<&str>) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kv"));
-    command.args([role, ANY]).args(seed);
+    command.args([role, bind]).args(seed);
     command.stdout(Stdio::piped()).kill_on_drop(true);
     command
 }
@@ -38,8 +44,11 @@ struct Server {
 
 impl Server {
     async fn start(seed: Option<&Self>) -> Self {
-        let process = kv("server", seed.map(Self::addr)).spawn();
-        let mut process = process.expect("a process");
+        Self::spawn(kv("server", ANY, seed.map(Self::addr))).await
+    }
+
+    async fn spawn(mut command: Command) -> Self {
+        let mut process = command.spawn().expect("a process");
         let mut lines = BufReader::new(process.stdout.take().expect("a pipe")).lines();
         let line = timeout(TIMEOUT, lines.next_line()).await.expect("in time");
         let line = line.expect("text").expect("a running server");
@@ -119,7 +128,9 @@ impl Cluster {
     }
 
     async fn get(&self, key: &str) -> Reply {
-        execute(&self.channel, key, None).await.expect("a read")
+        execute(&self.node, &self.channel, key, None)
+            .await
+            .expect("a read")
     }
 
     /// Writes four keys per shard.
@@ -128,7 +139,7 @@ impl Cluster {
         for shard in 0..SHARDS {
             for key in keys_in("filled", shard).take(4) {
                 let value = key.clone() + &"x".repeat(bytes / (4 * SHARDS as usize));
-                let reply = execute(&self.channel, &key, Some(&value)).await;
+                let reply = execute(&self.node, &self.channel, &key, Some(&value)).await;
                 reply.expect("a write");
                 writes.insert(key, value);
             }
@@ -165,16 +176,16 @@ struct Load {
 
 impl Load {
     /// Starts eight writers, which write each key once, so that no later write hides a loss.
-    fn start(channel: &Channel, name: &'static str) -> Self {
+    fn start(cluster: &Cluster, name: &'static str) -> Self {
         let (stop, stopped) = watch::channel(());
         let spawn = |writer| {
-            let channel = channel.clone();
+            let (node, channel) = (cluster.node.clone(), cluster.channel.clone());
             let stopped = stopped.clone();
             tokio::spawn(async move {
                 let mut writes = Writes::new();
                 while stopped.has_changed().is_ok() {
                     let key = format!("{name}-{writer}-{}", writes.len());
-                    let reply = execute(&channel, &key, Some(&key)).await;
+                    let reply = execute(&node, &channel, &key, Some(&key)).await;
                     reply.expect("a write within its deadline");
                     writes.insert(key.clone(), key);
                     sleep(Duration::from_millis(40)).await;
@@ -201,7 +212,7 @@ impl Load {
 async fn join_and_rolling_restart_lose_no_write_and_miss_no_deadline() {
     let mut cluster = Cluster::start(4).await;
     let mut writes = cluster.fill(10_000_000).await;
-    let load = Load::start(&cluster.channel, "load");
+    let load = Load::start(&cluster, "load");
 
     cluster.join().await;
     cluster.settle().await;
@@ -221,7 +232,7 @@ async fn crash_moves_only_the_shards_of_that_server_and_empties_them() {
     let mut cluster = Cluster::start(5).await;
     let before = cluster.settle().await;
     let writes = cluster.fill(0).await;
-    let load = Load::start(&cluster.channel, "load");
+    let load = Load::start(&cluster, "load");
 
     let victim = cluster.servers.iter().position(|s| s.id == before[0]);
     let mut victim = cluster.servers.remove(victim.expect("a holder"));
@@ -230,9 +241,9 @@ async fn crash_moves_only_the_shards_of_that_server_and_empties_them() {
     // A request is retried until it succeeds, so the slowest one marks the last error.
     let mut requests = JoinSet::new();
     for shard in 0..SHARDS {
-        let channel = cluster.channel.clone();
+        let (node, channel) = (cluster.node.clone(), cluster.channel.clone());
         requests.spawn(async move {
-            let reply = execute(&channel, &key_in(shard), None).await;
+            let reply = execute(&node, &channel, &key_in(shard), None).await;
             reply.expect("a read within its deadline");
             killed.elapsed()
         });
@@ -262,7 +273,7 @@ async fn copy_with_more_writes_survives_when_two_clusters_merge() {
     let (mut full, sparse) = tokio::join!(Cluster::start(1), Cluster::start(1));
     let writes = full.fill(0).await;
     for key in writes.keys().step_by(8) {
-        let reply = execute(&sparse.channel, key, Some("other")).await;
+        let reply = execute(&sparse.node, &sparse.channel, key, Some("other")).await;
         reply.expect("a write");
     }
     let seed = sparse.node.identity().socket_addr();
@@ -304,7 +315,7 @@ async fn discovery_skips_a_drained_member() {
 async fn client_program_writes_and_reads_and_oversized_value_is_rejected() {
     let cluster = Cluster::start(1).await;
     let server = &cluster.servers[0];
-    let mut client = kv("client", Some(server.addr()));
+    let mut client = kv("client", ANY, Some(server.addr()));
     let mut client = client.stdin(Stdio::piped()).spawn().expect("a process");
     let mut stdin = client.stdin.take().expect("a pipe");
     stdin.write_all(b"a\na=b=c\na\n").await.expect("input");
@@ -315,6 +326,139 @@ async fn client_program_writes_and_reads_and_oversized_value_is_rejected() {
     let expected = format!("{id}: None\n{id}: Some(\"b=c\")\n{id}: Some(\"b=c\")\n");
     assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
 
-    let reply = execute(&cluster.channel, "a", Some(&"x".repeat(5 << 20))).await;
+    let reply = execute(
+        &cluster.node,
+        &cluster.channel,
+        "a",
+        Some(&"x".repeat(5 << 20)),
+    )
+    .await;
     assert_eq!(reply.expect_err("5 MiB").code(), Code::OutOfRange);
+}
+
+#[tokio::test]
+async fn servers_start_with_a_shared_seed() {
+    let free = UdpSocket::bind(ANY).and_then(|socket| socket.local_addr());
+    let seed = free.expect("a port").to_string();
+    let start_at = |bind| Server::spawn(kv("server", bind, Some(&seed)));
+    let servers = tokio::join!(start_at(&seed), start_at(ANY), start_at(ANY));
+    let node = start(ANY, &[servers.1.addr().to_owned()], None).await;
+    let all = node.expect("a member").wait_for_members(4).await;
+    assert!(
+        all.expect("a running node")
+            .get(&seed.parse().expect("an address"))
+            .is_some()
+    );
+}
+
+#[tokio::test]
+async fn empty_servers_hide_no_data_when_they_merge() {
+    let (mut full, empty) = tokio::join!(Cluster::start(2), Cluster::start(2));
+    let writes = full.fill(0).await;
+    let seed = empty.node.identity().socket_addr();
+    full.node.add_seeds([seed]).expect("a seed");
+    full.servers.extend(empty.servers);
+    let start = Instant::now();
+    while start.elapsed() < Duration::from_secs(3) {
+        assert_eq!(full.lost(&writes).await, [""; 0]);
+    }
+    full.settle().await;
+    assert_eq!(full.lost(&writes).await, [""; 0]);
+}
+
+/// Starts a server in this process, which sends at most 100 KB/s on each connection.
+async fn start_slow_server(seed: Option<&Handle>) -> Handle {
+    let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).expect("a port");
+    let target = incoming.local_addr().expect("an address");
+    let proxy = TcpListener::bind(ANY).await.expect("a port");
+    let port = proxy.local_addr().expect("an address").port();
+    tokio::spawn(async move {
+        while let Ok((outer, _)) = proxy.accept().await {
+            let inner = TcpStream::connect(target).await.expect("a server");
+            outer.set_nodelay(true).expect("a socket");
+            inner.set_nodelay(true).expect("a socket");
+            let (mut requests, mut to_client) = outer.into_split();
+            let (mut responses, mut to_server) = inner.into_split();
+            tokio::spawn(async move { tokio::io::copy(&mut requests, &mut to_server).await });
+            tokio::spawn(async move {
+                let mut buffer = [0; 10_000];
+                while let Ok(len @ 1..) = responses.read(&mut buffer).await
+                    && to_client.write_all(&buffer[..len]).await.is_ok()
+                {
+                    sleep(Duration::from_micros(10 * len as u64)).await;
+                }
+            });
+        }
+    });
+    let seed = seed.map(|seed| seed.identity().socket_addr().to_string());
+    let addrs = Addresses::new()
+        .bind(ANY)
+        .and_then(|addrs| addrs.seeds(seed));
+    let joined = join(addrs.expect("addresses"), |config| {
+        let config = config.cluster("kv").tags([("grpc", port.to_string())]);
+        config.retain_departed(Duration::from_secs(3))
+    });
+    let (node, _driver) = joined.await.expect("a member");
+    node.ready().await.expect("a running node");
+    let server = Arc::new(server::Server::new(node.clone()));
+    let service = KvServer::from_arc(Arc::clone(&server));
+    let incoming = incoming.with_nodelay(Some(true));
+    tokio::spawn(tonic::transport::Server::builder().serve_with_incoming(service, incoming));
+    tokio::spawn(async move { server.rebalance().await.is_ok() });
+    node
+}
+
+/// Waits until `holder` serves a key, and returns its value.
+async fn read_from(holder: &Handle, channel: &Channel, key: &str) -> Option<String> {
+    let read = async {
+        loop {
+            if let Ok(reply) = execute(holder, channel, key, None).await
+                && reply.holder == holder.identity().to_string()
+            {
+                return reply.value;
+            }
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(2 * TIMEOUT, read).await.expect("a move")
+}
+
+#[tokio::test]
+async fn shard_that_takes_twelve_seconds_still_moves() {
+    let first = start_slow_server(None).await;
+    let channel = discover(&first);
+    let keys = Vec::from_iter(keys_in("large", 0).take(13));
+    for (index, key) in keys.iter().enumerate() {
+        let value = "x".repeat(if index == 0 { 1 } else { 100_000 });
+        let reply = execute(&first, &channel, key, Some(&value)).await;
+        reply.expect("a write");
+    }
+    let second = start_slow_server(Some(&first)).await;
+    first.set_tag("drain", "true").expect("a short tag");
+    let value = read_from(&second, &channel, &keys[0]).await;
+    assert_eq!(value.as_deref(), Some("x"));
+}
+
+#[tokio::test]
+async fn shards_follow_weights_and_the_end_of_retention() {
+    let first = start_slow_server(None).await;
+    let second = start_slow_server(Some(&first)).await;
+    let channel = discover(&first);
+    let has_shard = |node: &Handle, view: &View, shard| {
+        owner(view, shard).is_some_and(|owner| owner.id == node.identity())
+    };
+    let view = second.view();
+    let shard = (0..SHARDS).find(|shard| has_shard(&first, &view, *shard));
+    let key = key_in(shard.expect("a shard"));
+    read_from(&first, &channel, &key).await;
+    let reply = execute(&first, &channel, &key, Some("x")).await;
+    reply.expect("a write");
+
+    second.set_tag("weight", "1000000").expect("a short tag");
+    let value = read_from(&second, &channel, &key).await;
+    assert_eq!(value.as_deref(), Some("x"));
+
+    // Without a drain, its shards have no owner until it is forgotten.
+    second.leave_gracefully(TIMEOUT).await.expect("a leave");
+    assert_eq!(read_from(&first, &channel, &key).await, None);
 }

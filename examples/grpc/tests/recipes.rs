@@ -10,18 +10,27 @@ use std::time::Duration;
 
 use foca_grpc_example::Result;
 use foca_runtime_tokio::metrics::{Metric, Reading};
-use foca_runtime_tokio::{Addresses, Handle, View, join};
+use foca_runtime_tokio::{Addresses, Handle, MemberView, View, join};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-async fn follow_shards(node: &Handle, mut assign: impl FnMut(BTreeSet<u32>)) -> Result<()> {
+async fn follow_shards(
+    node: &Handle,
+    min_workers: usize,
+    mut assign: impl FnMut(BTreeSet<u32>),
+) -> Result<()> {
+    let is_worker = |member: &MemberView| member.tag("role") == "worker";
     node.ready().await?;
     let mut updates = node.watch();
     while let Some(update) = updates.next().await {
-        let ring = update.view.ring(|member| member.tag("role") == "worker");
+        if update.view.iter().filter(|m| is_worker(m)).count() < min_workers {
+            assign(BTreeSet::new());
+            continue;
+        }
+        let ring = update.view.ring(is_worker);
         let is_mine = |shard: &u32| ring.owners(shard.to_string(), 1).iter().any(|m| m.is_me);
         assign((0..64).filter(is_mine).collect());
     }
@@ -102,7 +111,10 @@ async fn workers_divide_the_shards_and_take_over_after_a_leave() -> Result<()> {
     let shards = [(); 3].map(|()| Mutex::new(BTreeSet::new()));
     let read = |index: usize| shards[index].lock().expect("a lock").clone();
     let follow = async |node, index: usize| {
-        follow_shards(node, |mine| *shards[index].lock().expect("a lock") = mine).await
+        follow_shards(node, 1, |mine| {
+            *shards[index].lock().expect("a lock") = mine
+        })
+        .await
     };
     let test = async {
         web.ready().await?;
@@ -123,6 +135,28 @@ async fn workers_divide_the_shards_and_take_over_after_a_leave() -> Result<()> {
     };
     let all = async { tokio::try_join!(follow(&a, 0), follow(&b, 1), follow(&web, 2), test) };
     timeout(TIMEOUT, all).await?.map(drop)
+}
+
+#[tokio::test]
+async fn worker_has_no_shards_while_there_are_too_few() -> Result<()> {
+    let a = start("worker", None).await?;
+    let _web = start("web", Some(&a)).await?;
+    timeout(TIMEOUT, a.wait_for_members(2)).await??;
+    let (sender, mut counts) = mpsc::unbounded_channel();
+    let follow = follow_shards(&a, 2, |mine| sender.send(mine.len()).expect("a test"));
+    let test = async {
+        assert_eq!(counts.recv().await, Some(0));
+        let b = start("worker", Some(&a)).await?;
+        while counts.recv().await == Some(0) {}
+        b.leave_gracefully(TIMEOUT).await?;
+        while let Some(count @ 1..) = counts.recv().await {
+            assert!(count < 64);
+        }
+        a.stop();
+        Ok(())
+    };
+    let both = async { tokio::try_join!(follow, test) };
+    timeout(TIMEOUT, both).await?.map(drop)
 }
 
 #[tokio::test]
