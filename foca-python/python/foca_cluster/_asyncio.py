@@ -109,7 +109,8 @@ def join(
         join_timeout: seconds to wait for a seed before the node logs a warning and becomes
             ready on its own; see ``ready``. Defaults to 10, or to 1 with ``folder``.
         retain_departed: seconds for which a departed member stays in ``gone``, so that the
-            application can wait for it to restart.
+            application can wait for it to restart. It keeps its keys in a ring meanwhile, so with
+            rings use this only if names return, as in a StatefulSet but not in a Deployment.
         patience: deprecated alias of ``join_timeout``.
         keep_gone: deprecated alias of ``retain_departed``.
 
