@@ -3,18 +3,19 @@
 use foca_core::Config;
 use serde_json::Value;
 
-const LATEST: &str = include_str!("settings/150e3f15.json");
+const LATEST: &str = include_str!("settings/f4034b84.json");
 
-const RELEASES: [&str; 6] = [
+const RELEASES: [&str; 7] = [
     include_str!("settings/52e86ea.json"),
     include_str!("settings/4434260.json"),
     include_str!("settings/e907e2d.json"),
     include_str!("settings/10fdcd36.json"),
     include_str!("settings/4d38bf09.json"),
+    include_str!("settings/150e3f15.json"),
     LATEST,
 ];
 
-/// [`LATEST`] as 4d38bf09 and 150e3f15 encode it.
+/// [`LATEST`] as every release since 4d38bf09 encodes it.
 const POSTCARD: &str = "\
     050003001e001e00d0098080400180a3050001d08603000001000101080100000106030101500103050302010101\
     000101010103ac0200880e0019800200000000000000030404010119001900808008013c0002011e0001010080ca\
