@@ -20,8 +20,8 @@ macro_rules! invariants {
 }
 
 invariants! {
-    /// A store protected by fencing tokens never accepts writes from two processes with the same
-    /// token.
+    /// No two processes lead as the same holder. The token of a process never falls, rises when its
+    /// holder changes, and exceeds every token that it has reported as rejected.
     Fencing => "fencing";
     /// Ten seconds after views converge there is exactly one leader, all members agree on it, and a
     /// store that checks fencing tokens accepts its writes.

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::task::Poll;
 
 use super::cluster::Cluster;
-use super::fenced_store::{Store, Write};
+use super::fenced_store::Store;
 use super::invariant::Invariant;
 use super::process::poll_once;
+use super::tokens::Tokens;
 
 #[derive(Default)]
 pub(super) struct Jobs {
     /// The store of each election, which checks fencing tokens.
     pub(super) stores: BTreeMap<usize, Store>,
+    tokens: Tokens,
     /// Whether applications leave their elections alone.
     pub(super) is_suspended: bool,
     /// A host that cannot reach the stores.
@@ -57,6 +59,7 @@ impl Jobs {
             return;
         }
         let named = job.named;
+        let mut fencing = Ok(());
         let attempt = cluster.call(host, |process, _| {
             let job = process.jobs.get_mut(&index)?;
             let waker = job.election_changed.clone().into();
@@ -66,15 +69,22 @@ impl Jobs {
             let leadership = job.election.leadership();
             job.leads = leadership.is_some();
             job.has_written = false;
-            let term = leadership.filter(|_| self.cut_off_from_store != Some(host))?;
-            let store = self.stores.entry(index).or_default();
-            let write = store.write(process.number, term.token, term.holder);
-            match write {
-                Write::Rejected(stored) => job.election.rejected(stored),
-                Write::Accepted | Write::SharedWith(_) => job.has_written = true,
+            let term = leadership?;
+            fencing = self.tokens.check(process.number, &term);
+            if self.cut_off_from_store == Some(host) {
+                return None;
+            }
+            let write = self.stores.entry(index).or_default().write(&term);
+            job.has_written = write.is_ok();
+            if let Err(stored) = write {
+                job.election.rejected(stored);
+                self.tokens.on_rejected(process.number, stored);
             }
             Some((term.token, write))
         });
+        if let Err(seen) = fencing {
+            cluster.violate(Invariant::Fencing, seen);
+        }
         let job = &cluster.processes[&host].jobs[&index];
         let leads = job.leads;
         let now_named = job.named;
@@ -85,14 +95,8 @@ impl Jobs {
             None => note("names no leader".to_owned()),
         }
         match attempt.flatten() {
-            Some((token, Write::SharedWith(other))) => {
-                let seen = format!("{host} and process {other} write with token {token}");
-                cluster.violate(Invariant::Fencing, seen);
-            }
-            Some((token, Write::Rejected(stored))) => {
-                note(format!("is rejected: {token} for {stored}"));
-            }
-            Some((token, Write::Accepted)) if !had_written => note(format!("leads with {token}")),
+            Some((token, Err(stored))) => note(format!("is rejected: {token} for {stored}")),
+            Some((token, Ok(()))) if !had_written => note(format!("leads with {token}")),
             None if led && !leads => note("does not lead".to_owned()),
             Some(_) | None => {}
         }

@@ -20,6 +20,7 @@ mod roster;
 mod run;
 mod scripted_faults;
 mod staleness;
+mod tokens;
 mod workload;
 mod world;
 
