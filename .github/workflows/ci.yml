@@ -89,8 +89,6 @@ jobs:
           save-if: ${{ github.ref == 'refs/heads/main' }}
       # The cache keeps the directories of tools without their files, which pip takes for packages.
       - run: test ! -d target || find target -type d -empty -delete
-      - if: matrix.name == 'fuzz'
-        run: rustup toolchain install nightly --profile minimal && cargo install --locked cargo-fuzz@0.13.2
       - name: Run the steps
         run: |
           # A release is checked against every earlier one, as with `--all`.

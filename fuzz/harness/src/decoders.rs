@@ -148,15 +148,14 @@ pub(crate) fn sealed(input: &[u8]) {
     let [payload @ .., position, change] = input else {
         return;
     };
-    let key = SealingKey::new(&[7; 32], ClusterTag::DEFAULT);
-    let mut envelope =
-        SealedEnvelope::new([key], Instant::ZERO, 7, [7; 12]).expect("keyring is not empty");
-    assert!(envelope.open(payload).is_err());
+    // The key and the nonce are fixed, so the fuzzer can learn what `seal` returns. Nothing else
+    // may open.
+    if let Ok(opened) = sealed_envelope().open(payload) {
+        assert_eq!(seal(&mut sealed_envelope(), opened), payload);
+    }
 
-    let before = envelope.prefix_bytes();
-    let after = envelope.suffix_bytes();
-    let mut sealed = [&vec![0; before][..], payload, &vec![0; after]].concat();
-    envelope.seal(&mut sealed);
+    let mut envelope = sealed_envelope();
+    let sealed = seal(&mut envelope, payload);
     let mut changed = sealed.clone();
     let position = usize::from(*position) % changed.len();
     changed[position] ^= change;
@@ -165,4 +164,17 @@ pub(crate) fn sealed(input: &[u8]) {
     }
     assert_eq!(envelope.open(&sealed), Ok(payload));
     assert_eq!(envelope.open(&sealed), Err(Reject::Replayed));
+}
+
+fn sealed_envelope() -> SealedEnvelope {
+    let key = SealingKey::new(&[7; 32], ClusterTag::DEFAULT);
+    SealedEnvelope::new([key], Instant::ZERO, 7, [7; 12]).expect("keyring is not empty")
+}
+
+fn seal(envelope: &mut SealedEnvelope, payload: &[u8]) -> Vec<u8> {
+    let before = vec![0; envelope.prefix_bytes()];
+    let after = vec![0; envelope.suffix_bytes()];
+    let mut sealed = [&before, payload, &after].concat();
+    envelope.seal(&mut sealed);
+    sealed
 }

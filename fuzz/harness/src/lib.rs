@@ -1,7 +1,6 @@
 //! Implementations of the fuzz targets in `fuzz/fuzz_targets/`.
 //!
-//! They live in a library so that `tests/corpus.rs` can replay the corpus without a nightly
-//! toolchain.
+//! They live in a library so that `tests/corpus.rs` can replay the corpus without libFuzzer.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! Replay of the fuzz corpus on the stable toolchain.
+//! Replay of the fuzz corpus without libFuzzer.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
