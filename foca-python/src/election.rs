@@ -12,6 +12,7 @@ use crate::EndedError;
 use crate::lifecycle::Lifecycle;
 use crate::member::{Meta, RawMember, has, raw_member};
 use crate::pollable::Pollable;
+use crate::wake_queue::Waker;
 
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Election {
@@ -83,7 +84,7 @@ impl Drop for Election {
     }
 }
 
-/// A file descriptor that becomes readable when the result of an election may have changed.
+/// A subscription to the changes of an election's result.
 #[pyclass(module = "foca_cluster._native")]
 pub(crate) struct ElectionListener {
     ended: Pollable<()>,
@@ -92,19 +93,15 @@ pub(crate) struct ElectionListener {
 
 #[pymethods]
 impl ElectionListener {
-    /// Clears the file descriptor, so that the next change makes it readable again. Returns whether
-    /// the node has left the cluster, and raises `EndedError` if the node has failed.
-    fn rearm(&mut self) -> PyResult<bool> {
-        if self.ended.poll()?.is_none() {
+    /// Registers `waker` for the next change. Returns whether the node has left the cluster, and
+    /// raises `EndedError` if the node has failed.
+    fn rearm(&mut self, waker: &Waker) -> PyResult<bool> {
+        if self.ended.poll(waker)?.is_none() {
             return Ok(false);
         }
         match self.lifecycle.failure() {
             Some(failure) => Err(EndedError::new_err(failure)),
             None => Ok(true),
         }
-    }
-
-    fn fileno(&self) -> i32 {
-        self.ended.fileno()
     }
 }

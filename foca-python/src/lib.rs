@@ -16,6 +16,7 @@ mod node_readiness;
 mod pollable;
 mod ring;
 mod tuning;
+mod wake_queue;
 mod wakeup;
 
 use pyo3::{create_exception, exceptions::PyException, pymodule};
@@ -49,5 +50,6 @@ mod _native {
         node::Node,
         node_readiness::Ready,
         ring::Ring,
+        wake_queue::{WakeQueue, Waker},
     };
 }

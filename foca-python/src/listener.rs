@@ -10,6 +10,7 @@ use pyo3::prelude::*;
 use crate::lifecycle::Lifecycle;
 use crate::member::{RawMember, raw_member, state};
 use crate::pollable::Pollable;
+use crate::wake_queue::Waker;
 
 /// Kind of change, and the member that changed.
 type RawChange = (&'static str, RawMember);
@@ -36,14 +37,9 @@ impl Listener {
 #[pymethods]
 impl Listener {
     /// Returns the membership changes since the previous call, or an empty list once the node has
-    /// left. `None` means that nothing has changed: wait until `fileno` is readable, then call
-    /// again.
-    fn poll(&mut self) -> PyResult<Option<Vec<RawChange>>> {
-        self.0.next()
-    }
-
-    fn fileno(&self) -> i32 {
-        self.0.fileno()
+    /// left. `None` means that nothing has changed: call again once `waker` has been called.
+    fn poll(&mut self, waker: &Waker) -> PyResult<Option<Vec<RawChange>>> {
+        self.0.next(waker)
     }
 }
 

@@ -36,7 +36,7 @@ impl Log {
         let lines = Lines::default();
         let writer = Writer {
             lines: Arc::clone(&lines),
-            _ring: Ring(wakeup.rearm()),
+            _ring: Ring(wakeup.waker().clone()),
         };
         let subscriber = tracing_subscriber::fmt()
             .with_max_level(Level::WARN)
@@ -65,7 +65,7 @@ impl Log {
     /// Removes and returns the queued log lines, or an empty list once the node has stopped. `None`
     /// means that no line is queued: wait until `fileno` is readable, then call again.
     fn poll(&self) -> Option<Vec<String>> {
-        self.wakeup.rearm();
+        self.wakeup.drain();
         let has_ended = Arc::strong_count(&self.lines) == 1;
         let lines = mem::take(&mut lock(&self.lines).lines);
         (has_ended || !lines.is_empty()).then_some(lines)

@@ -13,6 +13,7 @@ use pyo3::prelude::*;
 
 use crate::lifecycle::Lifecycle;
 use crate::pollable::Pollable;
+use crate::wake_queue::Waker;
 use crate::{EndedError, UnansweredError};
 
 /// A user event as passed to Python: the sender's address, the event name, the payload and the
@@ -46,12 +47,8 @@ impl Events {
 
 #[pymethods]
 impl Events {
-    fn poll(&mut self) -> PyResult<Option<Vec<RawEvent>>> {
-        self.0.next()
-    }
-
-    fn fileno(&self) -> i32 {
-        self.0.fileno()
+    fn poll(&mut self, waker: &Waker) -> PyResult<Option<Vec<RawEvent>>> {
+        self.0.next(waker)
     }
 }
 
@@ -90,14 +87,10 @@ impl Queries {
 
 #[pymethods]
 impl Queries {
-    fn poll(&mut self) -> PyResult<Option<Vec<Query>>> {
-        let queries = self.incoming.next()?;
+    fn poll(&mut self, waker: &Waker) -> PyResult<Option<Vec<Query>>> {
+        let queries = self.incoming.next(waker)?;
         let query = |query| Query::new(query, &self.lifecycle);
         Ok(queries.map(|all| all.into_iter().map(query).collect()))
-    }
-
-    fn fileno(&self) -> i32 {
-        self.incoming.fileno()
     }
 }
 
@@ -191,10 +184,9 @@ impl Text {
     }
 }
 
-/// An outgoing query that awaits its response. It frees its file descriptors when it ends, because
-/// the traceback of an error keeps it alive.
+/// An outgoing query that awaits its response. Dropping it cancels the query.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct PendingQuery(Option<Pollable<Result<Vec<u8>, QueryError>>>);
+pub(crate) struct PendingQuery(Pollable<Result<Vec<u8>, QueryError>>);
 
 impl PendingQuery {
     pub(crate) fn new(
@@ -207,8 +199,7 @@ impl PendingQuery {
         let id = id.ok_or_else(|| raised(QueryError::Down))?;
         let node = node.clone();
         let mut answer = Box::pin(async move { node.query(&id, &name, &payload, within).await });
-        let pending = Pollable::new(lifecycle, move |cx| answer.as_mut().poll(cx))?;
-        Ok(Self(Some(pending)))
+        Pollable::new(lifecycle, move |cx| answer.as_mut().poll(cx)).map(Self)
     }
 }
 
@@ -216,14 +207,8 @@ impl PendingQuery {
 impl PendingQuery {
     /// Returns the response to the query, or `None` if it has not arrived yet. Must not be called
     /// again after it has returned the response.
-    fn poll(&mut self) -> PyResult<Option<Vec<u8>>> {
-        let result = self.0.as_mut().map_or(Ok(None), Pollable::poll)?;
-        self.0.take_if(|_| result.is_some());
-        result.transpose().map_err(raised)
-    }
-
-    fn fileno(&self) -> i32 {
-        self.0.as_ref().map_or(-1, Pollable::fileno)
+    fn poll(&mut self, waker: &Waker) -> PyResult<Option<Vec<u8>>> {
+        self.0.poll(waker)?.transpose().map_err(raised)
     }
 }
 

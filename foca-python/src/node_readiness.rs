@@ -7,6 +7,7 @@ use pyo3::prelude::*;
 
 use crate::lifecycle::Lifecycle;
 use crate::pollable::Pollable;
+use crate::wake_queue::Waker;
 
 #[pyclass(module = "foca_cluster._native")]
 pub(crate) struct Ready(Pollable<bool>);
@@ -21,13 +22,9 @@ impl Ready {
 #[pymethods]
 impl Ready {
     /// Returns `true` once the node is ready, or `false` if it stopped first, and must not be
-    /// called again after either result. `None` means that the node is still joining: wait until
-    /// `fileno` is readable, then call again.
-    fn poll(&mut self) -> PyResult<Option<bool>> {
-        self.0.poll()
-    }
-
-    fn fileno(&self) -> i32 {
-        self.0.fileno()
+    /// called again after either result. `None` means that the node is still joining: call again
+    /// once `waker` has been called.
+    fn poll(&mut self, waker: &Waker) -> PyResult<Option<bool>> {
+        self.0.poll(waker)
     }
 }

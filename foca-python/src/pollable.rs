@@ -1,4 +1,4 @@
-//! Adapter from Rust polling to a file descriptor that Python can wait on.
+//! Futures and streams that Python polls.
 
 use std::mem;
 use std::sync::Arc;
@@ -8,16 +8,15 @@ use pyo3::prelude::*;
 
 use crate::EndedError;
 use crate::lifecycle::Lifecycle;
-use crate::wakeup::WakeupFd;
+use crate::wake_queue::Waker;
 
 type Source<T> = Box<dyn FnMut(&mut Context<'_>) -> Poll<T> + Send + Sync>;
 
-/// A future or stream paired with a file descriptor that becomes readable when it is woken.
+/// A future or stream of a node, which only the process that started the node may poll or drop.
 pub(crate) struct Pollable<T> {
     /// The function that polls the future or stream. It is `None` only during `drop`.
     source: Option<Source<T>>,
     lifecycle: Arc<Lifecycle>,
-    wakeup: WakeupFd,
 }
 
 impl<T> Pollable<T> {
@@ -29,33 +28,27 @@ impl<T> Pollable<T> {
         Ok(Self {
             source: Some(Box::new(source)),
             lifecycle: Arc::clone(lifecycle),
-            wakeup: WakeupFd::new()?,
         })
     }
 
     /// Polls the future or stream, and returns its value. `None` means that the value is not ready:
-    /// wait until `fileno` is readable, then call again.
-    pub(crate) fn poll(&mut self) -> PyResult<Option<T>> {
+    /// call again once `waker` has been called.
+    pub(crate) fn poll(&mut self, waker: &Waker) -> PyResult<Option<T>> {
         let _log = self.lifecycle.enter()?;
-        let waker = self.wakeup.rearm();
         let poll = self.source.as_mut();
-        let poll = poll.map(|source| source(&mut Context::from_waker(&waker)));
+        let poll = poll.map(|source| source(&mut Context::from_waker(&waker.0)));
         Ok(match poll {
             Some(Poll::Ready(value)) => Some(value),
             Some(Poll::Pending) | None => None,
         })
-    }
-
-    pub(crate) fn fileno(&self) -> i32 {
-        self.wakeup.fileno()
     }
 }
 
 impl<T> Pollable<Option<Vec<T>>> {
     /// Returns the stream's next batch of values, or `None` if none is ready. An empty batch means
     /// that the node has left the cluster.
-    pub(crate) fn next(&mut self) -> PyResult<Option<Vec<T>>> {
-        match self.poll()? {
+    pub(crate) fn next(&mut self, waker: &Waker) -> PyResult<Option<Vec<T>>> {
+        match self.poll(waker)? {
             None => Ok(None),
             Some(Some(items)) => Ok(Some(items)),
             Some(None) => match self.lifecycle.failure() {

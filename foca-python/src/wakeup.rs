@@ -1,4 +1,4 @@
-//! Self-pipe that wakes a Python event loop.
+//! Self-pipe that wakes a Python event loop or thread.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd as _, RawFd};
@@ -39,13 +39,16 @@ impl WakeupFd {
         self.reader.as_raw_fd()
     }
 
-    /// Drains the descriptor, and returns a waker that makes it readable again.
-    pub(crate) fn rearm(&self) -> Waker {
+    pub(crate) const fn waker(&self) -> &Waker {
+        &self.waker
+    }
+
+    /// Makes the descriptor unreadable until the waker is called again.
+    pub(crate) fn drain(&self) {
         let mut rung = [0; 64];
         while (&self.reader)
             .read(&mut rung)
             .is_ok_and(|read| read == rung.len())
         {}
-        self.waker.clone()
     }
 }

@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from . import _compat, _native
+from ._dispatcher import next_value
 from ._election import BaseElection, Leadership
 from ._messages import Event, addr_of
 from ._running import (
@@ -211,7 +212,7 @@ class Node(RunningNode):
         """Send a query to a member, or to an address, and return the response.
 
         Delivery is at most once. The name and payload together are limited to 1,024 bytes, and so
-        is the response. A pending query uses two file descriptors.
+        is the response.
 
         Raises:
             TimeoutError: if the member is busy or does not respond for ``timeout`` seconds.
@@ -220,7 +221,7 @@ class Node(RunningNode):
             ValueError: if the query is too long.
 
         """
-        return await _next(self._native.query(addr_of(member), name, payload, timeout))
+        return await next_value(self._native.query(addr_of(member), name, payload, timeout))
 
     # Deprecated aliases.
     ask = query
@@ -282,7 +283,7 @@ class Node(RunningNode):
         return self.members
 
     async def _until_ready(self) -> None:
-        if not await _next(self._native.ready()):
+        if not await next_value(self._native.ready()):
             # If the node failed, watching raises the error.
             async for _ in self.watch():
                 pass
@@ -307,7 +308,7 @@ class Node(RunningNode):
 
     async def _until_members(self, count: int) -> tuple[Member, ...]:
         listener = self._native.listen()
-        while await _next(listener):
+        while await next_value(listener):
             if members := self._members_if_at_least(count):
                 return members
         raise _native.EndedError(LEFT_MESSAGE)
@@ -340,10 +341,10 @@ class Election(BaseElection):
 
     async def _wait(self, source: Source[Value], timeout: float | None, failure: str) -> Value:
         timeout = None if timeout is None else checked_timeout(timeout)
-        if (value := source.poll()) is not None:
+        if (value := source.poll(_native.Waker.noop())) is not None:
             return value
         try:
-            return await asyncio.wait_for(_next(source), timeout)
+            return await asyncio.wait_for(next_value(source), timeout)
         except asyncio.TimeoutError:
             raise self._timeout_error(failure, timeout) from None
 
@@ -368,7 +369,7 @@ class _SourceIterator(AsyncIterator[Item], Generic[Raw, Item]):
         if self._source is not None and not self._items:
             self._is_waiting = True
             try:
-                self._items.extend(self._convert(await _next(self._source)))
+                self._items.extend(self._convert(await next_value(self._source)))
             finally:
                 self._is_waiting = False
         if not self._items:
@@ -380,16 +381,3 @@ class _SourceIterator(AsyncIterator[Item], Generic[Raw, Item]):
         self._node = None
         self._source = None
         self._items.clear()
-
-
-async def _next(source: Source[Value]) -> Value:
-    """Wait in the event loop for the source's next value."""
-    while (value := source.poll()) is None:
-        loop = asyncio.get_running_loop()
-        readable = asyncio.Event()
-        loop.add_reader(source, readable.set)
-        try:
-            await readable.wait()
-        finally:
-            loop.remove_reader(source)
-    return value

@@ -132,15 +132,11 @@ class Condition(Generic[Result]):
         self._listener = listener
         self._check = check
 
-    def poll(self) -> Result | None:
+    def poll(self, waker: _native.Waker) -> Result | None:
         """Return the result of ``check``, or ``None`` if the condition is not met yet."""
-        # Rearms first, so that a change during the check makes the descriptor readable.
-        has_left = self._listener.rearm()
+        # Rearms first, so that a change during the check calls the waker.
+        has_left = self._listener.rearm(waker)
         result = self._check()
         if result is None and has_left:
             raise _native.EndedError(LEFT_MESSAGE)
         return result
-
-    def fileno(self) -> int:
-        """Return the file descriptor."""
-        return self._listener.fileno()

@@ -11,13 +11,14 @@ import threading
 import weakref
 from collections.abc import Mapping
 from contextlib import suppress
+from math import inf
 from typing import TYPE_CHECKING, Literal, TypeVar
 
 from . import _native
 from ._members import Change, Member
 from ._messages import addr_of
 from ._ring import Ring
-from ._waiting import wait
+from ._waiting import wait, wait_until_readable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -132,9 +133,12 @@ def checked_members(members: Iterable[Candidate]) -> list[Candidate]:
 
 def _forward_logs(log: _native.Log) -> None:
     """Forward a node's warnings to ``logging`` until it stops."""
-    while lines := wait(log):
-        for line in lines:
-            _log.warning("%s", line)
+    while (lines := log.poll()) != []:
+        if lines is None:
+            wait_until_readable(log.fileno(), inf)
+        else:
+            for line in lines:
+                _log.warning("%s", line)
 
 
 class RunningNode:
