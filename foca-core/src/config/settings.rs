@@ -182,7 +182,12 @@ pub struct Settings {
     /// Skipped on `Wire::Native` if `reconciliation` is set, because anti-entropy finds missing
     /// members.
     pub periodic_announce: Option<Periodic>,
-    /// Periodically sends `Announce` to random down members, which heals partitions.
+    /// Periodically sends `Announce` to down members, which heals partitions.
+    ///
+    /// Each round goes to `members` of them: six datagrams a minute with `lan`, and two with `wan`.
+    /// Under `Rules::Native` it adds one for every six members that failed in the last hour, up to
+    /// 60 more a minute. Without `forget_after` it adds none. A partition that lasts longer than an
+    /// hour can therefore take longer to heal.
     pub periodic_announce_to_down: Option<Periodic>,
     /// Periodically gossips to random members, in addition to piggybacking updates on probes.
     ///

@@ -8,11 +8,14 @@ use crate::engine::outbox::SizeLimit;
 use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::membership::table::{DRAWS_EXTRA_MAX, Slot};
-use crate::{Identity, Instant, Message, State};
+use crate::{Identity, Instant, Message, Rules, State};
 
-/// Number of reconnect rounds in which all failed members are tried, unless that takes more than
-/// one extra attempt per second.
+/// Number of reconnect rounds in which all recently failed members are tried, unless that takes
+/// more than one extra attempt per second.
 const SWEEP_ROUNDS: usize = 6;
+
+/// How long a failure counts as recent. Most members that stay away longer never return.
+const SWEEP_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 
 impl<T: Types> Machine<T> {
     /// Queues a join request. `proof` is the token from the peer's `Challenge`, or 0.
@@ -25,7 +28,7 @@ impl<T: Types> Machine<T> {
     pub(crate) fn rejoin_due(&mut self, now: Instant) {
         let pause = self.schedule_rejoin(now);
         let wanted = self.config.indirect_probes;
-        if !self.reconnect(now, State::Down, wanted, self.extra_attempts(pause)) {
+        if !self.reconnect(now, State::Down, wanted, self.extra_attempts(now, pause)) {
             // A member that left may have restarted, or its leave may have been forged.
             self.reconnect(now, State::Left, wanted, 0);
         }
@@ -48,22 +51,35 @@ impl<T: Types> Machine<T> {
             return self.schedule.stop(Timer::AnnounceToDown);
         };
         self.schedule.set(Timer::AnnounceToDown, now + task.every);
-        let extra = self.extra_attempts(task.every);
+        let extra = self.extra_attempts(now, task.every);
         self.reconnect(now, State::Down, task.members, extra);
     }
 
     /// Returns the number of attempts to add to a round of reconnects that `pause` follows.
-    fn extra_attempts(&self, pause: Duration) -> usize {
-        if self.config.periodic_announce_to_down.is_none() {
+    fn extra_attempts(&self, now: Instant, pause: Duration) -> usize {
+        // The published rules record a graceful leave as a failure, so every scale-in would count.
+        if self.config.periodic_announce_to_down.is_none() || self.config.rules() == Rules::Foca2 {
             return 0;
         }
-        let departed = self.members.table().inactive();
-        let failed = departed.filter(|member| member.state == State::Down);
+        let departed = self.members.table().inactive_slots().iter();
+        let failed = departed.filter(|slot| self.has_failed_recently(now, **slot));
         (failed.count() / SWEEP_ROUNDS).min(pause.as_secs() as usize)
     }
 
+    /// Returns whether the member failed within [`SWEEP_AGE_MAX`]. Only its tombstone's expiry
+    /// tells, so no failure is recent without `forget_after`.
+    fn has_failed_recently(&self, now: Instant, slot: Slot) -> bool {
+        let (Some(lifetime), Some(expiry)) =
+            (self.config.forget_after, self.members.expires_at(slot))
+        else {
+            return false;
+        };
+        self.members[slot].member.state == State::Down
+            && expiry > now + lifetime.saturating_sub(SWEEP_AGE_MAX)
+    }
+
     /// Announces to up to `wanted` departed members in `state`, preferring recent departures, and
-    /// to `extra` more in turn. Returns whether there was any.
+    /// to `extra` recently failed ones in turn. Returns whether there was any.
     fn reconnect(&mut self, now: Instant, state: State, wanted: usize, extra: usize) -> bool {
         let mut chosen = Vec::new();
         while chosen.len() < wanted.saturating_add(extra)
@@ -86,10 +102,12 @@ impl<T: Types> Machine<T> {
     ) -> Option<Slot> {
         let table = self.members.table();
         let departed = table.inactive_len() as u32;
-        let discovery = &mut self.gossip.discovery;
         let sample_len = match is_extra {
             true => None,
-            false => discovery.next_sample_len(departed, &mut self.random),
+            false => self
+                .gossip
+                .discovery
+                .next_sample_len(departed, &mut self.random),
         };
         let mut left = sample_len.unwrap_or(1);
         let mut latest = None;
@@ -97,11 +115,16 @@ impl<T: Types> Machine<T> {
         // Iterator adapters would take more flash.
         for mut slot in table.draw_inactive(&mut self.random) {
             if sample_len.is_none() {
-                slot = table.inactive_slots()[discovery.next_in_turn(departed, &mut self.random)];
+                let position = self
+                    .gossip
+                    .discovery
+                    .next_in_turn(departed, &mut self.random);
+                slot = table.inactive_slots()[position];
             }
             if table[slot].member.state != state
                 || self.members.is_suppressed(now, slot)
                 || chosen.contains(&slot)
+                || (is_extra && !self.has_failed_recently(now, slot))
             {
                 continue;
             }

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::time::Duration;
 
-use foca_core::{Config, Member, Message, State};
+use foca_core::{Config, Member, Message, MigrationStep, State};
 use foca_sim_network::cluster::views_complete;
 use support::fixture::{Fixture, receivers};
 use support::{Cluster, addr, form_cluster, member, seconds};
@@ -180,4 +180,46 @@ fn isolated_node_adds_attempts_only_with_the_periodic_task() {
     let lan = Config::lan();
     assert!(usual.contains(&sent(&lan, 5)));
     assert!((usual.start + 2_500..usual.end + 3_000).contains(&sent(&lan, 240)));
+}
+
+/// Rule: TASK-7
+#[test]
+fn only_failures_of_the_last_hour_add_attempts() {
+    let mut fixture = with_departed(&Config::lan(), 1, 200, State::Down);
+    attempts(&mut fixture, seconds(3_530));
+    assert_eq!(attempts(&mut fixture, seconds(60)).len(), 66);
+    attempts(&mut fixture, seconds(10));
+    assert_eq!(attempts(&mut fixture, seconds(60)).len(), 6);
+
+    let recent = 300..312;
+    let failed = recent.clone().map(|n| member(n, 0, State::Down));
+    fixture.node.restore(fixture.now, failed);
+    let (to_recent, to_old): (Vec<u16>, Vec<u16>) = attempts(&mut fixture, seconds(60))
+        .into_iter()
+        .partition(|n| recent.contains(n));
+    assert_eq!(to_recent.len() + to_old.len(), 18);
+    assert_eq!(BTreeSet::from_iter(to_recent).len(), recent.len());
+}
+
+/// Rule: TASK-7
+#[test]
+fn added_attempts_end_whatever_the_retention() {
+    for forget_after in [None, Some(600), Some(3_600), Some(7_200)] {
+        let config =
+            Config::lan().with(|settings| settings.forget_after = forget_after.map(seconds));
+        // An isolated node keeps even expired tombstones.
+        let mut fixture = with_departed(&config.expect("valid config"), 0, 240, State::Down);
+        attempts(&mut fixture, seconds(3_600));
+        let sent = attempts(&mut fixture, seconds(600)).len();
+        // Three attempts every 4 to 8 s.
+        assert!((225..=450).contains(&sent), "{forget_after:?}: {sent}");
+    }
+}
+
+/// Rule: TASK-7
+#[test]
+fn published_rules_add_no_attempts() {
+    let config = Config::lan().migration_step(MigrationStep::SendNative);
+    let mut fixture = with_departed(&config, 1, 200, State::Down);
+    assert_eq!(attempts(&mut fixture, seconds(60)).len(), 6);
 }
