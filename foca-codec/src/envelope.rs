@@ -30,6 +30,8 @@ impl ClusterTag {
     /// The result is the same on every platform and in every version. Two names collide with a
     /// probability of 1 in 2^32, and some pair among 100 names with about 1 in 870,000. Choose the
     /// number yourself to rule out collisions.
+    ///
+    /// The name is not trimmed, so a trailing space or CR gives the tag of another cluster.
     #[must_use]
     pub const fn from_name(name: &str) -> Self {
         let mut hash = 0x811C_9DC5_u32;

@@ -135,6 +135,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     ///
     /// The name keeps clusters on a shared network apart, but is no defence against an attacker. It
     /// replaces an [`envelope`](Self::envelope) set earlier, in which case `start` logs a warning.
+    /// So does a name with surrounding whitespace or an invisible character, which is used as it is.
     pub fn cluster(mut self, name: &str) -> Self {
         self.common.envelope_config.set_cluster(name);
         self
@@ -385,6 +386,12 @@ impl<I: Addressable, C> CommonConfig<I, C> {
     pub(crate) fn warn(&self) {
         if let Some(unused) = self.envelope_config.unused(&self.config) {
             tracing::warn!("{unused}");
+        }
+        if let Some(name) = self.envelope_config.misleading_name() {
+            tracing::warn!(
+                "the cluster name {name:?} has surrounding whitespace or an invisible character, \
+                 so members whose name lacks it form another cluster"
+            );
         }
         let addr = self.identity.endpoint();
         let socket = self.identity.addr().to_socket_addr();

@@ -241,3 +241,30 @@ fn unused_envelope_is_logged() {
         "{text}"
     );
 }
+
+#[test]
+fn cluster_name_that_looks_like_another_is_logged() {
+    let warns = |name: &str| {
+        let config = NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec).cluster(name);
+        logged(config).contains(&format!("the cluster name {name:?} has"))
+    };
+    for name in [
+        "prod\r",
+        "prod\n",
+        "prod ",
+        " prod",
+        "pr\tod",
+        "\u{feff}prod",
+        "eu\u{a0}west",
+    ] {
+        assert!(warns(name), "{name:?}");
+    }
+    for name in [
+        "prod",
+        "eu west",
+        "m\u{fc}nchen",
+        "\u{645}\u{6cc}\u{200c}\u{631}",
+    ] {
+        assert!(!warns(name), "{name:?}");
+    }
+}

@@ -319,7 +319,8 @@ impl AgentOptions {
     /// Returns warnings about probable mistakes in the config file and on the command line.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let in_file = self.file.iter().flat_map(|file| file.warnings.clone());
-        in_file.chain(self.settings.warnings()).collect()
+        let table_tags = self.file.as_ref().map_or(&[][..], |file| &file.table_tags);
+        in_file.chain(self.settings.warnings(table_tags)).collect()
     }
 
     /// Adds the config file's path to `failure` if a value in that file caused it.

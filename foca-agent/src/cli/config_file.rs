@@ -43,6 +43,8 @@ pub(crate) struct ConfigFile {
     pub(crate) arguments: Vec<OsString>,
     /// Warnings about settings that are valid but probably mistakes.
     pub(crate) warnings: Vec<String>,
+    /// The tags of a TOML table, as `KEY=VALUE`.
+    pub(crate) table_tags: Vec<String>,
 }
 
 impl ConfigFile {
@@ -121,12 +123,14 @@ fn parse(
         command,
         given,
         warnings: Vec::new(),
+        table_tags: Vec::new(),
     };
     let arguments = parser.arguments().map_err(describe)?;
     Ok(ConfigFile {
         path: path.to_owned(),
         arguments,
         warnings: parser.warnings.into_iter().map(describe).collect(),
+        table_tags: parser.table_tags,
     })
 }
 
@@ -151,6 +155,7 @@ struct Parser<'a> {
     command: &'a Command,
     given: &'a ArgMatches,
     warnings: Vec<Diagnostic>,
+    table_tags: Vec<String>,
 }
 
 impl<'a> Parser<'a> {
@@ -242,7 +247,8 @@ impl<'a> Parser<'a> {
             let tags = table
                 .iter()
                 .map(|(key, value)| self.tag(key, value, is_section));
-            return tags.collect();
+            self.table_tags = tags.collect::<Result<_, _>>()?;
+            return Ok(self.table_tags.clone());
         }
         let items = match value.get_ref().as_array() {
             Some(items) => &items[..],

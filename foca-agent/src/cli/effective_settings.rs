@@ -65,13 +65,17 @@ impl Settings {
     }
 
     /// Returns warnings about values that are taken literally, but were probably not meant so.
-    pub(crate) fn warnings(&self) -> Vec<String> {
+    /// The values of `table_tags` are exempt, because TOML leaves no doubt where they end.
+    pub(crate) fn warnings(&self, table_tags: &[String]) -> Vec<String> {
         let mut warnings = Vec::new();
         for Setting { key, values, .. } in &self.0 {
             for value in values {
                 warnings.extend(match &**key {
                     // A shell expands the variables in the command.
                     HANDLER => handler_filters(value).and_then(|text| near_miss(key, &text)),
+                    TAG if table_tags.contains(value) => value
+                        .split_once('=')
+                        .and_then(|(name, _)| near_miss(key, name)),
                     _ => near_miss(key, value),
                 });
             }
@@ -131,6 +135,9 @@ fn near_miss(key: &str, value: &str) -> Option<String> {
             "is taken literally, because the agent expands no variables: let a shell, systemd or \
              Kubernetes expand it in --{key} on the command line{default}"
         )
+    } else if key == "cluster" {
+        // The runtime warns about invisible characters in it.
+        return None;
     } else if has_invisible(value) {
         "has an invisible character: type it again".to_owned()
     } else {

@@ -181,7 +181,8 @@ fn values_that_are_taken_literally_cause_warnings() {
         ("name = '$(POD_NAME)'", "in --name on the command line"),
         ("name = '%H'", "expands no variables"),
         ("cluster = '{{ cluster }}'", "in --cluster on the"),
-        ("tag.zone = '$ZONE'", "in --tag on the"),
+        ("tag = 'zone=$ZONE'", "in --tag on the"),
+        ("tag.'$ZONE' = 'a'", "in --tag on the"),
         (
             &format!("{handler}where = 'zone=${{ZONE}}'"),
             "in --handler",
@@ -192,9 +193,19 @@ fn values_that_are_taken_literally_cause_warnings() {
         ),
         ("announce = '127.0.0.2\u{200b}'", "invisible character"),
         ("cluster = 'prod\u{a0}'", "invisible character"),
+        ("cluster = \"prod\\r\"", "form another cluster"),
+        ("cluster = 'prod '", "form another cluster"),
         ("tag = 'role=db,zone=a'", "is one tag"),
     ] {
         let log = warnings(text);
         assert!(log.contains(expected), "{text}: {log}");
+    }
+    assert_eq!(warnings("cluster = 'prod\u{a0}'").lines().count(), 1);
+    for table in [
+        "tag = { dsn = 'host=db1 port=5432' }",
+        "[tag]\ndn = 'CN=db1,O=Acme'",
+        "tag.template = '{{ name }} costs $USD'",
+    ] {
+        assert_eq!(warnings(table), "", "{table}");
     }
 }

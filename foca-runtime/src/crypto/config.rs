@@ -7,6 +7,7 @@ use foca_core::{Accept, Config, Envelope, Instant, Wire};
 use crate::Secret;
 use crate::crypto::envelope::{Encryption, SharedEnvelope};
 use crate::crypto::error::SecretError;
+use crate::text::sanitize;
 
 #[derive(Default)]
 pub(crate) struct EnvelopeConfig {
@@ -60,6 +61,13 @@ impl EnvelopeConfig {
             ),
             None => None,
         }
+    }
+
+    /// Returns the cluster name if it looks the same as another one.
+    pub(crate) fn misleading_name(&self) -> Option<&str> {
+        let name = self.cluster.as_deref()?;
+        let has_unusual_space = name.contains(|char: char| char.is_whitespace() && char != ' ');
+        (name.trim() != name || has_unusual_space || sanitize(name) != name).then_some(name)
     }
 
     /// Returns whether traffic is unencrypted by default rather than by the application's explicit

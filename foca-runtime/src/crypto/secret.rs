@@ -12,7 +12,7 @@ use tracing::warn;
 use zeroize::Zeroizing;
 
 use crate::crypto::error::{PASSPHRASE_CHARS_MIN, SecretError};
-use crate::crypto::validate::{detect_mistake, has_wrapped_key, is_pem_header};
+use crate::crypto::validate::{detect_mistake, has_wrapped_key, is_pem_header, is_wrapped_base64};
 
 /// Maximum size of a secret file, in bytes.
 pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
@@ -195,8 +195,8 @@ impl Secret {
     }
 
     /// Returns a warning about a PEM header, or else for each passphrase among several entries,
-    /// because it may be a comment line that lacks its `#`. Such a secret is still accepted, because
-    /// it also occurs during a rotation.
+    /// because it may be a comment line that lacks its `#`, or part of a wrapped value. Such a secret
+    /// is still accepted, because it also occurs during a rotation.
     fn warnings(&self) -> Vec<String> {
         let source = match &self.path {
             Some(path) => format!("the secret file {path:?}"),
@@ -207,27 +207,36 @@ impl Secret {
                 "INSECURE: line {number} of {source} is {PEM_REMEDY}"
             )];
         }
+        let entries = Vec::from_iter(self.entries());
         // A secret with too many entries is rejected anyway.
-        if !(2..=KEYS_MAX).contains(&self.entries().count()) {
+        if !(2..=KEYS_MAX).contains(&entries.len()) {
             return Vec::new();
         }
-        let passphrases = self
-            .entries()
-            .enumerate()
-            .filter(|(_, (_, line))| parse_hex_key(line).is_none());
-        passphrases.map(|(index, (number, _))| {
-            // Peers encrypt with the first entry, so dropping it at once would split the cluster.
-            let rollout = match index {
-                0 => " (in a running cluster, first move it below the secret on every member)",
-                _ => "",
-            };
-            format!(
-                "INSECURE: line {number} of {source} is a passphrase beside another secret, and \
-                 anyone who guesses it can join the cluster. If it is a title or a note, start it \
-                 with # to make it a comment{rollout}. If you are rotating secrets, finish the \
-                 rotation"
-            )
-        }).collect()
+        let values = entries.chunk_by(|(number, line), (next_number, next)| {
+            number + 1 == *next_number && is_wrapped_base64(line, next)
+        });
+        let warnings = values.enumerate().filter_map(|(index, lines)| match lines {
+            [(first, _), .., (last, _)] => Some(format!(
+                "lines {first} to {last} of {source} look like one wrapped base64 value, but each \
+                 line is a secret of its own. If so, keep only line {first}: joining the lines \
+                 would change the key. If you are rotating secrets, finish the rotation"
+            )),
+            [(number, line)] if parse_hex_key(line).is_none() => {
+                // Peers encrypt with the first entry, so dropping it at once would split the cluster.
+                let rollout = match index {
+                    0 => " (in a running cluster, first move it below the secret on every member)",
+                    _ => "",
+                };
+                Some(format!(
+                    "INSECURE: line {number} of {source} is a passphrase beside another secret, and \
+                     anyone who guesses it can join the cluster. If it is a title or a note, start it \
+                     with # to make it a comment{rollout}. If you are rotating secrets, finish the \
+                     rotation"
+                ))
+            }
+            _ => None,
+        });
+        warnings.collect()
     }
 }
 
@@ -450,6 +459,42 @@ mod tests {
         assert_eq!(warnings(format!("{KEY}\n{KEY}")), "");
         let titled = warnings(format!("Production cluster\n{PASSPHRASE}"));
         assert!(titled.contains("line 1 ") && titled.contains("line 2 "));
+    }
+
+    #[test]
+    fn wrapped_base64_is_named_and_its_first_line_stays_the_key() {
+        let warnings = |text: &str| Secret::from(text).warnings();
+        let value = |len: usize| "Zm9jYQ+x".repeat(10)[..len].to_owned();
+        for (width, newline) in [(64, "\n"), (76, "\n"), (64, "\r\n")] {
+            let (full, rest) = (value(width), value(22) + "==");
+            for (lines, range) in [
+                (vec![&*full, &rest], "lines 1 to 2 "),
+                (vec![&full, &full, &rest], "lines 1 to 3 "),
+                (vec!["# Production", KEY, &full, &full], "lines 3 to 4 "),
+                (vec![&full, &rest, KEY], "lines 1 to 2 "),
+            ] {
+                let [warning] = &warnings(&lines.join(newline))[..] else {
+                    panic!("not one warning for {lines:?}");
+                };
+                assert!(
+                    warning.contains(range) && warning.contains("wrapped"),
+                    "{warning}"
+                );
+                assert!(!warning.contains("title") && !warning.contains(&rest[..8]));
+            }
+        }
+        let (full, short) = (value(64), value(43) + "=");
+        for apart in [
+            format!("{short}\n{short}"),
+            format!("{full}\n\n{short}"),
+            format!("{KEY}\n{short}"),
+            format!("{full}\n{KEY}"),
+            format!("{full}\nProduction cluster"),
+        ] {
+            assert!(warnings(&apart).concat().contains("INSECURE"), "{apart}");
+        }
+        let wrapped = ids(format!("{full}\n{short}"), "").unwrap();
+        assert_eq!(wrapped[..1], ids(full, "").unwrap());
     }
 
     #[test]

@@ -9,6 +9,9 @@ use crate::crypto::error::SecretError;
 /// Number of hexadecimal digits in a key.
 const KEY_DIGITS: usize = 64;
 
+/// The line lengths at which `openssl` and `base64` wrap their output.
+const BASE64_WIDTHS: [usize; 2] = [64, 76];
+
 /// Returns an error if `line` looks like a mistake rather than a passphrase.
 pub(crate) fn detect_mistake(line: &str) -> Option<SecretError> {
     if let Some(error) = decorated_key(line) {
@@ -65,6 +68,16 @@ pub(crate) fn has_wrapped_key<'a>(lines: impl Iterator<Item = &'a str>) -> bool 
         digits.retain(|sum| *sum < KEY_DIGITS);
     }
     false
+}
+
+/// Returns whether `next` looks like the continuation of a base64 value that fills `line`.
+pub(crate) fn is_wrapped_base64(line: &str, next: &str) -> bool {
+    let is_digit = |byte: u8| byte.is_ascii_alphanumeric() || b"+/-_".contains(&byte);
+    let is_base64 = |text: &str| text.bytes().all(is_digit) && !is_hex(text);
+    BASE64_WIDTHS.contains(&line.len())
+        && next.len() <= line.len()
+        && is_base64(line)
+        && is_base64(next.trim_end_matches('='))
 }
 
 /// Returns whether `line` is the first or last line of a PEM file, which is the same in all of them.
