@@ -9,6 +9,8 @@ use core::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 /// The generation distinguishes a restarted member from its predecessor at the same address. The
 /// identity with the greater [`generation`](Self::generation) replaces the other throughout the
 /// cluster. Identities with equal address and generation must be equal.
+///
+/// Override [`outrank`](Self::outrank) unless the generation is a small counter.
 pub trait Identity: Clone + Eq + fmt::Debug {
     /// The address that datagrams are sent to. It is the key of the member table.
     type Addr: Clone + Ord + Hash + fmt::Debug;
@@ -31,8 +33,12 @@ pub trait Identity: Clone + Eq + fmt::Debug {
     /// exists.
     ///
     /// The core calls it when a peer reports a later generation of this node's own address, at most
-    /// once per datagram. The default calls [`renew`](Self::renew) at most [`RENEWALS_MAX`] times.
-    /// Override it if a generation can be set directly.
+    /// once per datagram. If it returns `None`, the node becomes `Defunct`.
+    ///
+    /// The default calls [`renew`](Self::renew) at most [`RENEWALS_MAX`] times. **Unless the
+    /// generation is a small counter, override it** to set the generation directly. Otherwise a
+    /// member stays out for good after a restart with a lower random generation, or with its start
+    /// time as the generation and a clock that is behind.
     fn outrank(&self, generation: u64) -> Option<Self> {
         let mut next = self.renew()?;
         for _ in 1..RENEWALS_MAX {

@@ -4,6 +4,8 @@ use std::net::SocketAddr;
 
 use foca_codec::PostcardCodec;
 use foca_core::{Config, Identity, Instant, Member, MigrationStep, State};
+use foca_sim_network::Network;
+use serde::{Deserialize, Serialize};
 
 use crate::support::cluster::{Configs, announce_all, converged, settle};
 use crate::support::identity::{Id, addr, id};
@@ -11,7 +13,7 @@ use crate::support::ours::ours;
 use crate::support::peer::Implementation;
 use crate::support::seconds;
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 struct RandomId {
     addr: SocketAddr,
     generation: u64,
@@ -58,6 +60,36 @@ fn guide_outranks_any_generation_in_one_step() {
     assert_eq!(next(id.renew()), Some(8));
     assert_eq!(next(id.outrank(1 << 60)), Some((1 << 60) + 1));
     assert_eq!(next(id.outrank(u64::MAX)), None);
+}
+
+#[test]
+fn guide_rejoins_after_a_boot_with_a_slow_clock() {
+    const NOW_MICROS: u64 = 1_800_000_000_000_000;
+    const HOUR_MICROS: u64 = 3_600_000_000;
+    for step in [MigrationStep::SendNative, MigrationStep::Complete] {
+        let mut network = Network::new(1);
+        for (n, generation) in [
+            (0, NOW_MICROS),
+            (1, NOW_MICROS),
+            (1, NOW_MICROS - HOUR_MICROS),
+        ] {
+            let addr = addr(n);
+            let config = Config::lan().migration_step(step);
+            let mut node = ours(
+                RandomId { addr, generation },
+                config,
+                PostcardCodec,
+                generation + u64::from(n),
+            );
+            let _ = node.announce(network.now(), &id(0).addr);
+            network.remove(&addr);
+            network.insert(addr, node);
+            network.run_for(seconds(30));
+        }
+        let [seed, rebooted] = [0, 1].map(|n| network.machine(&addr(n)).expect("a member"));
+        let listed = Vec::from_iter(seed.members().map(|member| member.id));
+        assert_eq!(listed, [*rebooted.identity()], "{step:?}");
+    }
 }
 
 /// Returns whether a member is back a minute after it restarted with a far lower generation.

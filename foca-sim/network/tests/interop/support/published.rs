@@ -28,7 +28,7 @@ pub struct Published<I: Identity, C> {
 
 impl<I, C> Published<I, C>
 where
-    I: Identity<Addr = SocketAddr>,
+    I: Identity + foca_core::Identity<Addr = SocketAddr>,
     C: Codec<I, Error: std::error::Error>,
 {
     pub fn new(identity: I, config: Config, codec: C, seed: u64) -> Self {
@@ -73,7 +73,7 @@ where
 
 impl<I, C> Machine for Published<I, C>
 where
-    I: Identity<Addr = SocketAddr>,
+    I: Identity + foca_core::Identity<Addr = SocketAddr>,
     C: Codec<I, Error: std::error::Error>,
 {
     type Addr = SocketAddr;
@@ -93,7 +93,7 @@ where
     fn poll_transmit(&mut self, _: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
         let (to, datagram) = self.runtime.to_send()?;
         out[..datagram.len()].copy_from_slice(&datagram);
-        Some((to.addr(), datagram.len()))
+        Some((*foca_core::Identity::addr(&to), datagram.len()))
     }
 
     fn poll_timeout(&self) -> Option<Instant> {
@@ -103,7 +103,7 @@ where
 
 impl<I, C> Peer<I> for Published<I, C>
 where
-    I: Identity<Addr = SocketAddr> + foca_core::Identity<Addr = SocketAddr>,
+    I: Identity + foca_core::Identity<Addr = SocketAddr>,
     C: Codec<I, Error: std::error::Error>,
 {
     fn implementation(&self) -> Implementation {
@@ -123,7 +123,7 @@ where
 
     fn member(&self, addr: SocketAddr) -> Option<foca_core::Member<I>> {
         let mut members = self.foca.iter_membership_state();
-        let member = members.find(|member| Identity::addr(member.id()) == addr)?;
+        let member = members.find(|member| *foca_core::Identity::addr(member.id()) == addr)?;
         Some(foca_core::Member {
             id: member.id().clone(),
             incarnation: member.incarnation().into(),
