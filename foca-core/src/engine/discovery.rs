@@ -114,7 +114,8 @@ impl<T: Types> Machine<T> {
         let mut latest_expiry = Instant::ZERO;
         // Iterator adapters would take more flash.
         for mut slot in table.draw_inactive(&mut self.random) {
-            if sample_len.is_none() {
+            // The extra attempts make the turn skip older failures, so those are drawn at random.
+            if is_extra || (sample_len.is_none() && self.has_failed_recently(now, slot)) {
                 let position = self
                     .gossip
                     .discovery

@@ -121,6 +121,17 @@ fn partition_heals_within_a_minute_in_either_order() {
     }
 }
 
+/// Rule: TASK-7
+#[test]
+fn old_failures_do_not_dilute_the_added_attempts() {
+    let old = |network: &mut Cluster<SocketAddr>| {
+        depart(network, 100..300, State::Down);
+        network.run_for(seconds(3_600));
+    };
+    let times = healing_times(5, old, |network| depart(network, 10..40, State::Down));
+    assert!(times[4] <= seconds(60), "{times:?}");
+}
+
 /// Creates a node with `peers` active peers, and `count` departed ones in `state`.
 fn with_departed(config: &Config, peers: u16, count: u16, state: State) -> Fixture {
     let mut fixture = Fixture::new(config, peers);
@@ -191,7 +202,7 @@ fn only_failures_of_the_last_hour_add_attempts() {
     attempts(&mut fixture, seconds(10));
     assert_eq!(attempts(&mut fixture, seconds(60)).len(), 6);
 
-    let recent = 300..312;
+    let recent = 220..232;
     let failed = recent.clone().map(|n| member(n, 0, State::Down));
     fixture.node.restore(fixture.now, failed);
     let (to_recent, to_old): (Vec<u16>, Vec<u16>) = attempts(&mut fixture, seconds(60))
@@ -221,5 +232,8 @@ fn added_attempts_end_whatever_the_retention() {
 fn published_rules_add_no_attempts() {
     let config = Config::lan().migration_step(MigrationStep::SendNative);
     let mut fixture = with_departed(&config, 1, 200, State::Down);
-    assert_eq!(attempts(&mut fixture, seconds(60)).len(), 6);
+    let mut sent = attempts(&mut fixture, seconds(60));
+    // Without anti-entropy, the node also asks its peer for members.
+    sent.retain(|to| *to != 1);
+    assert_eq!(sent.len(), 6);
 }
