@@ -112,10 +112,13 @@ impl<T: Types> Machine<T> {
         let mut left = sample_len.unwrap_or(1);
         let mut latest = None;
         let mut latest_expiry = Instant::ZERO;
-        // Iterator adapters would take more flash.
-        for mut slot in table.draw_inactive(&mut self.random) {
-            // The extra attempts make the turn skip older failures, so those are drawn at random.
-            if is_extra || (sample_len.is_none() && self.has_failed_recently(now, slot)) {
+        let mut drawn = table.draw_inactive(&mut self.random).peekable();
+        // The extra attempts make the turn skip older failures, so those are drawn at random.
+        let is_first_recent = self.has_failed_recently(now, *drawn.peek()?);
+        let is_in_turn = is_extra || (sample_len.is_none() && is_first_recent);
+        // More iterator adapters would take more flash.
+        for mut slot in drawn {
+            if is_in_turn {
                 let position = self
                     .gossip
                     .discovery
