@@ -138,7 +138,7 @@ pub(crate) async fn rebalance(node: &Handle, values: &Values) {
             .for_each(|change| println!("{change}"));
         let after = ring(&update.view);
         // A failed transfer is retried on the next membership change.
-        if after != before && transfer(values, &before, &after).is_ok() {
+        if after != before && transfer(values, &before, &after) {
             before = after;
         }
         if update.view.me().is_none() {
@@ -147,8 +147,11 @@ pub(crate) async fn rebalance(node: &Handle, values: &Values) {
     }
 }
 
-fn transfer(values: &Values, before: &Ring, after: &Ring) -> io::Result<()> {
+/// Returns whether every new owner has received its values.
+fn transfer(values: &Values, before: &Ring, after: &Ring) -> bool {
     let all = values.lock().expect("lock poisoned").clone();
+    // Such an owner may be leaving too, and must not hold up the others.
+    let mut unresponsive = Vec::new();
     for (key, (written, value)) in all {
         let owners = after.owners(&key, REPLICAS);
         let is_owner = owners.iter().any(|owner| owner.is_me);
@@ -157,14 +160,17 @@ fn transfer(values: &Values, before: &Ring, after: &Ring) -> io::Result<()> {
             true => after.moved(before, &key, REPLICAS),
             false => owners,
         };
+        let write = format!("{key}={value}\n{written}");
         for owner in receivers {
-            request(owner, &format!("{key}={value}\n{written}"))?;
+            if !unresponsive.contains(&owner.id) && request(owner, &write).is_err() {
+                unresponsive.push(owner.id);
+            }
         }
-        if !is_owner {
+        if !is_owner && unresponsive.is_empty() {
             values.lock().expect("lock poisoned").remove(&key);
         }
     }
-    Ok(())
+    unresponsive.is_empty()
 }
 
 /// Sends a request to each owner of its key in turn, and returns the first non-empty value.

@@ -374,7 +374,11 @@ impl<I: Addressable, C> CommonConfig<I, C> {
         let normalize = |addr| I::placeholder(addr).addr().clone();
         let seeds = self.seeds.iter().map(normalize);
         let names = std::mem::take(&mut self.seed_names);
-        let schedule = SeedSchedule::new(now, seeds, names, self.seed_period, random);
+        let mut schedule = SeedSchedule::new(now, seeds, names, self.seed_period, random);
+        let is_saved = |addr| self.saved_seeds.contains(&addr);
+        let is_saved = |seed: &&I::Addr| seed.to_socket_addr().is_some_and(is_saved);
+        schedule.saved = self.seeds.iter().filter(is_saved).map(normalize).collect();
+        schedule.has_configured_addr = self.seeds.iter().any(|seed| !is_saved(&seed));
         let mut announcer = Announcer::new(schedule, self.addr_of, progress.expects_peers());
         for seed in &self.seeds {
             announcer.loopback.check(now, &self.identity, seed);

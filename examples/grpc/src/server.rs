@@ -167,7 +167,8 @@ impl Kv for Server {
         let mut command = request.into_inner();
         let shard = shard_of(&command.key);
         let mut slot = self.slot(shard).await?;
-        if slot.is_held_among(&command.servers) {
+        let view = self.node.view();
+        if slot.is_held_among(&command.servers) && slot.is_held_among(&servers(&view)) {
             if let Some(value) = command.value {
                 slot.copy.entries.insert(command.key.clone(), value);
                 slot.copy.version += 1;
@@ -178,7 +179,7 @@ impl Kv for Server {
         }
         drop(slot);
         // A second hop could form a loop while views differ.
-        let next = owner(&self.node.view(), shard).filter(|m| !m.is_me && !command.is_forwarded);
+        let next = owner(&view, shard).filter(|m| !m.is_me && !command.is_forwarded);
         let Some(addr) = next.as_ref().and_then(grpc_addr) else {
             return Err(Status::unavailable("the shard is moving"));
         };

@@ -117,8 +117,8 @@ where
     /// [`View::gone`](crate::View::gone) as down and [missing](MemberView::is_missing), on this node
     /// only. That reveals a failure that no peer watched, as in a power cut.
     ///
-    /// No member is missing once this node meets a peer that kept running: one of `members`, or one
-    /// that started over a minute earlier, going by the generations of
+    /// None of them is missing once this node meets a peer that kept running: one of `members`, or
+    /// one that started over a minute earlier, going by the generations of
     /// [`NodeId::starting_now`](crate::NodeId::starting_now). Nor is a member that is
     /// [forgotten](Self::forget), or that a peer knows to have departed.
     #[doc(hidden)] // Only for foca-agent.

@@ -287,20 +287,19 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             && self.schedule.iter().all(|seed| self.is_self(foca, seed))
     }
 
-    /// Returns why the seed with this address or name does not respond.
-    pub(crate) fn cause(&self, foca: &Foca<I, C, B>, seed: &str) -> Cause {
+    /// Returns why the seed with this address or name does not respond, or `None` if the
+    /// [`LoopbackCheck`] explains that.
+    pub(crate) fn cause(&self, foca: &Foca<I, C, B>, seed: &str) -> Option<Cause> {
         let own = foca.identity().addr();
         let is_looped = |addr: &I::Addr| addr != own && self.schedule.resolve(addr) == own;
         let is_seed = |addr: &&I::Addr| addr.to_endpoint().to_string() == seed;
         let named = self.schedule.names().find(|(name, _)| *name == seed);
         let addr = self.schedule.addrs().find(is_seed).map(slice::from_ref);
         match named.map(|(_, addrs)| addrs).or(addr) {
-            Some([]) => Cause::Unresolved,
-            Some(addrs) if addrs.iter().all(is_looped) => Cause::Looped,
-            Some(addrs) if addrs.iter().all(|addr| is_cut_off(foca.identity(), addr)) => {
-                Cause::Loopback
-            }
-            Some(_) | None => Cause::Unknown,
+            Some([]) => Some(Cause::Unresolved),
+            Some(addrs) if addrs.iter().all(is_looped) => Some(Cause::Looped),
+            Some(addrs) if addrs.iter().all(|addr| is_cut_off(foca.identity(), addr)) => None,
+            Some(_) | None => Some(Cause::Unknown),
         }
     }
 

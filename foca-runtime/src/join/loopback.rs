@@ -16,7 +16,8 @@ pub(crate) struct LoopbackCheck {
 impl LoopbackCheck {
     /// Warns if the node's loopback address cuts it off from the seed or peer at `addr`.
     pub(crate) fn check<I: Addressable>(&mut self, now: Instant, own: &I, addr: &I::Addr) {
-        if is_cut_off(own, addr) && self.log.admit(now) {
+        // Listing the interfaces takes system calls, so skip it while the log is throttled.
+        if now >= self.log.window_end() && is_cut_off(own, addr) && self.log.admit(now) {
             tracing::warn!(
                 "a member on the loopback address {} cannot reach other hosts, such as {}: bind and \
                  advertise an address that they can reach, or bind a wildcard such as 0.0.0.0",

@@ -31,8 +31,6 @@ pub(crate) enum Cause {
     Unresolved,
     /// Join requests to it come back to this node.
     Looped,
-    /// It is on another host, and this node has a loopback address.
-    Loopback,
 }
 
 /// The progress of a node from startup to readiness.
@@ -254,7 +252,7 @@ impl JoinProgress {
         &mut self,
         now: Instant,
         addr: impl Display,
-        cause: &dyn Fn(&str) -> Cause,
+        cause: &dyn Fn(&str) -> Option<Cause>,
     ) -> bool {
         if self.due.is_none_or(|due| now < due) {
             return false;
@@ -262,7 +260,7 @@ impl JoinProgress {
         let waited = now.duration_since(self.since);
         for kind in [Cause::Unknown, Cause::Unresolved, Cause::Looped] {
             let mut seeds = self.seeds.clone();
-            seeds.retain(|seed| cause(seed) == kind);
+            seeds.retain(|seed| cause(seed) == Some(kind));
             // A node without seeds has contacted its saved members.
             if seeds.is_empty() && (kind != Cause::Unknown || !self.seeds.is_empty()) {
                 continue;
@@ -272,7 +270,6 @@ impl JoinProgress {
                     "no member runs there, it has another secret or cluster name, it uses another transport, it runs \
                      version 0.1.0 and advertises another address, or it cannot send to our address {addr}"
                 ),
-                Cause::Loopback => continue, // It has its own warning.
                 Cause::Unresolved => "name resolution has found no usable address",
                 Cause::Looped => {
                     "it leads back to this node, and a load balancer or service address keeps doing so over UDP: \

@@ -24,6 +24,9 @@ pub(crate) struct SeedSchedule<A> {
     names: BTreeMap<String, Name<A>>,
     /// Whether the configuration has a seed that needs no lookup.
     pub(crate) has_configured_addr: bool,
+    /// The addresses that are only peers from before a restart. They need no backoff when they
+    /// depart, because they have seeds or saved peers of their own.
+    pub(crate) saved: BTreeSet<A>,
     /// Seeds that have not responded since they departed, or since the node started or rejoined.
     unresponsive: BTreeSet<A>,
     /// Seeds without a completed join handshake in either direction since the node started or
@@ -79,6 +82,7 @@ impl<A: Clone + Ord> SeedSchedule<A> {
         Self {
             unresponsive: addrs.iter().cloned().collect(),
             unconfirmed: addrs.iter().cloned().collect(),
+            saved: BTreeSet::new(),
             aliases: BTreeMap::new(),
             is_retrying: false,
             has_configured_addr: !addrs.is_empty(),
@@ -106,6 +110,7 @@ impl<A: Clone + Ord> SeedSchedule<A> {
         if !self.addrs.contains(&addr) {
             self.addrs.push(addr.clone());
         }
+        self.saved.remove(&addr);
         self.unresponsive.insert(addr.clone());
         self.unconfirmed.insert(addr);
     }
@@ -127,12 +132,16 @@ impl<A: Clone + Ord> SeedSchedule<A> {
 
     /// Restarts the backoff if the member at `addr`, which has departed, is a seed.
     pub(crate) fn on_departed(&mut self, now: Instant, addr: &A, config: &Config) {
-        let leads_there = |seed: &&A| self.resolve(seed) == addr;
-        let seeds: Vec<A> = self.iter().filter(leads_there).cloned().collect();
+        let given = self.addrs.iter().filter(|seed| !self.saved.contains(seed));
+        let seeds = given.chain(self.names.values().flat_map(|name| &name.addrs));
+        let seeds = Vec::from_iter(seeds.filter(|seed| self.resolve(seed) == addr).cloned());
         if !seeds.is_empty() {
             self.unresponsive.extend(seeds);
             self.attempts = 0;
+            let due = self.due;
             self.schedule(now, config);
+            // A series of departures must not keep postponing the round.
+            self.due = self.due.min(due);
         }
     }
 
@@ -415,6 +424,29 @@ mod tests {
         seeds.observe(now, Status::Alone, &config);
         let due = seeds.poll_timeout().expect("a deadline");
         assert!(due.duration_since(now) <= config.lonely_retry_min);
+    }
+
+    #[test]
+    fn only_the_departure_of_a_seed_restarts_the_backoff() {
+        let config = Config::simple();
+        let mut seeds = seeds([1, 2, 3]);
+        seeds.saved.insert(2);
+        seeds.set_alias(&3, 30);
+        for seed in [1, 2, 3] {
+            seeds.mark_responded(&seed);
+        }
+        let now = Instant::from_micros(5_000);
+        seeds.observe(now, Status::Joined, &config);
+        let idle = seeds.poll_timeout();
+        for other in [2, 4] {
+            seeds.on_departed(now, &other, &config);
+            assert_eq!(seeds.poll_timeout(), idle);
+        }
+        seeds.on_departed(now, &1, &config);
+        let due = seeds.poll_timeout().expect("a deadline");
+        assert!(due <= now + config.announce_pause(0));
+        seeds.on_departed(due, &30, &config);
+        assert_eq!(seeds.handle_timeout(due, &config), [1, 3]);
     }
 
     #[test]

@@ -78,9 +78,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         let wall_clock = config.random_seed.is_none().then_some(SystemTime::now as _);
         let mut joining = config.take_join(now, random_seed);
         joining.address_watch.next_check = config.address_probe.is_some().then_some(now);
-        let is_saved = |addr| config.saved_seeds.contains(&addr);
-        let is_configured = |seed: &I::Addr| !seed.to_socket_addr().is_some_and(is_saved);
-        joining.announcer.schedule.has_configured_addr = config.seeds.iter().any(is_configured);
         let (envelope, encryption) = config.envelope_config.build(now)?;
         let setup = Setup {
             identity: config.identity,

@@ -12,6 +12,9 @@ use crate::MemberView;
 /// does not follow the probe period.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Time that a node gets to meet its peers again, if it restarts just before the deadline.
+const REJOIN_TIME: Duration = Duration::from_secs(10);
+
 /// The peers of one outage. The node may restart again before they are all accounted for.
 pub(crate) struct Expected<I> {
     /// The generation of this node's first process after the outage.
@@ -45,7 +48,7 @@ impl<I: Identity> Expected<I> {
             first_start,
             saved,
             members,
-            deadline: now + remaining,
+            deadline: now + remaining.max(REJOIN_TIME),
             earlier: newest.unwrap_or(u64::MAX)..first_start.saturating_sub(margin),
         }
     }

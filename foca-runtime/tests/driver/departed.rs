@@ -436,13 +436,15 @@ fn restarts_neither_hide_nor_delay_nor_end_a_real_alarm() {
 }
 
 #[test]
-fn node_that_was_stopped_at_the_deadline_waits_for_another_minute() {
-    let net = Net::new();
-    let mut first = restart_expecting(&net);
-    net.run(&mut [&mut first], 30 * SECOND);
-    let mut first = restart_with_state(&net, first, 0, 3_600);
-    net.run(&mut [&mut first], 59 * SECOND);
-    assert_eq!(down(&first), [""; 0]);
-    net.run(&mut [&mut first], 2 * SECOND);
-    assert_eq!(missing(&first), ["db1", "db2"]);
+fn node_that_restarts_around_the_deadline_gives_its_peers_time() {
+    for (restart, wait) in [(59, 10), (3_600, 60)] {
+        let net = Net::new();
+        let mut first = restart_expecting(&net);
+        net.run(&mut [&mut first], 30 * SECOND);
+        let mut first = restart_with_state(&net, first, 0, restart);
+        net.run(&mut [&mut first], (wait - 1) * SECOND);
+        assert_eq!(down(&first), [""; 0]);
+        net.run(&mut [&mut first], 2 * SECOND);
+        assert_eq!(missing(&first), ["db1", "db2"]);
+    }
 }

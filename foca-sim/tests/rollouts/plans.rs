@@ -45,12 +45,9 @@ impl Plan {
         }
     }
 
-    fn keeps_a_seed_running(self) -> bool {
-        match self.rollout {
-            Rollout::Restart => self.seeds != Seeds::Hosts(1),
-            Rollout::StopAndStart => false,
-            Rollout::ReplaceOne | Rollout::ReplaceQuarter | Rollout::DoubleAndHalve => true,
-        }
+    /// The table's exception: that seed is alone for a moment, and leads unless there is a quorum.
+    fn restarts_the_only_seed(self) -> bool {
+        self.rollout == Rollout::Restart && self.seeds == Seeds::Hosts(1)
     }
 
     /// Returns where a member returns. Only a seed name allows for a new address.
@@ -134,10 +131,11 @@ impl Plan {
 
     fn is_true(self, warning: &str) -> bool {
         let fewest_candidates = match self.rollout {
-            _ if !self.keeps_a_seed_running() => 1,
+            _ if self.restarts_the_only_seed() => 1,
+            Rollout::StopAndStart => 1,
             Rollout::Restart => self.size - 1,
             Rollout::ReplaceQuarter => self.size - self.size.div_ceil(4),
-            Rollout::ReplaceOne | Rollout::StopAndStart | Rollout::DoubleAndHalve => self.size,
+            Rollout::ReplaceOne | Rollout::DoubleAndHalve => self.size,
         };
         warning.contains("too few active members") && self.quorum() > fewest_candidates.into()
     }
@@ -155,7 +153,7 @@ impl Plan {
         violations.extend(cluster.violations.iter().cloned());
         let warnings = cluster.warnings.iter();
         violations.extend(warnings.filter(|it| !self.is_true(it)).cloned());
-        if !cluster.overlap.is_zero() && (self.has_quorum || self.keeps_a_seed_running()) {
+        if !cluster.overlap.is_zero() && (self.has_quorum || !self.restarts_the_only_seed()) {
             violations.push(format!("two members led for {:?}", cluster.overlap));
         }
         if !cluster.is_converged() {

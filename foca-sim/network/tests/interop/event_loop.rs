@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use foca_codec::{CheckedEnvelope, ClusterTag, PostcardCodec};
-use foca_core::{Config, Event, Foca, Instant, MigrationStep, NoBroadcasts, Setup};
+use foca_core::{Config, Event, Foca, Instant, MigrationStep, NoBroadcasts, Setup, Status};
 
 use crate::support::identity::Id;
 use crate::support::seconds;
@@ -32,12 +32,18 @@ fn run(
         seed: RandomState::new().hash_one(0), // Must be unpredictable.
     };
     let mut foca = Foca::new(setup, now())?;
-    for seed in seeds {
-        foca.announce(now(), seed)?; // Repeat this until `Event::Joined`.
-    }
-
+    let mut next_round = now();
     let mut buffer = [0; 65_536];
     loop {
+        if next_round <= now() {
+            next_round = now() + Duration::from_secs(1);
+            // The core does not retry seeds, and a seed may start later.
+            if foca.status() == Status::Alone {
+                for seed in seeds {
+                    let _ = foca.announce(now(), seed); // Fails for our own address.
+                }
+            }
+        }
         foca.handle_timeout(now()); // Does nothing before the deadline.
         while let Some(transmit) = foca.poll_transmit(now(), &mut buffer) {
             let _ = socket.send_to(&buffer[..transmit.len], transmit.to);
@@ -47,8 +53,9 @@ fn run(
                 return Ok(());
             }
         }
-        let wait = foca.poll_timeout().map(|at| at.duration_since(now()));
-        socket.set_read_timeout(wait.map(|wait| wait.max(Duration::from_millis(1))))?;
+        let due = foca.poll_timeout().unwrap_or(next_round).min(next_round);
+        let wait = due.duration_since(now()).max(Duration::from_millis(1));
+        socket.set_read_timeout(Some(wait))?;
         if let Ok(len) = socket.recv(&mut buffer) {
             let _ = foca.handle_datagram(now(), &buffer[..len]); // `stats` counts rejections.
         }
@@ -56,7 +63,7 @@ fn run(
 }
 
 #[test]
-fn two_event_loops_find_each_other() {
+fn two_event_loops_find_each_other_despite_a_lost_announcement() {
     let (sender, joined) = mpsc::channel();
     let mut addrs = Vec::new();
     for _ in 0..2 {
@@ -76,6 +83,9 @@ fn two_event_loops_find_each_other() {
                 addr,
                 generation: 0,
             };
+            if seeds.is_empty() {
+                socket.recv(&mut [0; 1_500]).expect("an announcement");
+            }
             run(&socket, identity, &seeds, on_event).expect("a running loop");
         });
     }
