@@ -216,7 +216,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
                     let timeout = probe_period * 3 / 2
                         + tolerated_pause(node.config()).min(QUORUM_PAUSE_MAX) / 2;
                     let sent = node.query(now, &peer, (PING_QUERY, &[]), timeout);
-                    election.reachability.on_ping(now, peer, sent.ok());
+                    election.reachability.on_ping(now, peer, &sent);
                 }
                 Action::Publish(record) => {
                     let repair_interval = probe_period * ANTI_ENTROPY_PERIODS;

@@ -94,11 +94,14 @@ impl<I: Addressable> ReachabilityCheck<I> {
         self.queued.pop_front()
     }
 
-    /// Records the query ID of a ping. A peer that could not be pinged counts as reachable.
-    pub(crate) fn on_ping(&mut self, now: Instant, peer: I, query_id: Option<u32>) {
-        match query_id {
-            Some(query_id) => drop(self.pending.insert(query_id, peer)),
-            None => self.on_reached(now, MemberKey::new(&peer)),
+    /// Records the query ID of a ping, or why it was not sent.
+    pub(crate) fn on_ping(&mut self, now: Instant, peer: I, sent: &Result<u32, QueryError>) {
+        match sent {
+            Ok(query_id) => drop(self.pending.insert(*query_id, peer)),
+            // That says nothing about the peer, so the next run tries again.
+            Err(QueryError::TooMany) => self.is_in_doubt = true,
+            // A peer that can never be pinged is left to the failure detector.
+            Err(_) => self.on_reached(now, MemberKey::new(&peer)),
         }
     }
 
@@ -189,5 +192,20 @@ impl<I: Addressable> ReachabilityCheck<I> {
     pub(crate) fn poll_timeout(&self, delay: Duration) -> Option<Instant> {
         let delay = self.return_delay(delay);
         self.returned.front().map(|(at, _)| *at + delay)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::NodeId;
+
+    #[test]
+    fn ping_without_room_is_repeated_and_reaches_no_peer() {
+        let peer = NodeId::new(([10, 0, 0, 1], 7946).into(), 1);
+        let mut check = ReachabilityCheck::new();
+        check.missed.insert(MemberKey::new(&peer), MISSED_PINGS_MAX);
+        check.on_ping(Instant::ZERO, peer, &Err(QueryError::TooMany));
+        assert!(check.is_in_doubt && !check.may_respond(&MemberKey::new(&peer)));
     }
 }
