@@ -40,6 +40,9 @@ pub(crate) fn is_reserved(name: &str) -> bool {
     name.starts_with('_') || name == PING_QUERY
 }
 
+/// Initial retransmission delay. It doubles after each attempt, up to [`QUERY_BACKOFF_MAX`].
+pub(crate) const QUERY_BACKOFF_MIN: Duration = Duration::from_millis(250);
+
 /// Maximum interval between the transmissions of a query that its peer may have accepted.
 pub(crate) const QUERY_BACKOFF_MAX: Duration = Duration::from_secs(2);
 
@@ -47,7 +50,7 @@ pub(crate) const QUERY_BACKOFF_MAX: Duration = Duration::from_secs(2);
 pub const QUERY_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// Maximum number of outgoing queries that a node can have outstanding. The last 1,024 are reserved
-/// for peers that are not refusing queries.
+/// for peers that are not refusing queries. Pings ([`PING_QUERY`]) have room for as many again.
 pub const OUTGOING_QUERIES_MAX: usize = 16_384;
 
 /// Maximum number of incoming queries that can be waiting for a response.

@@ -52,6 +52,7 @@ pub enum QueryError {
     #[doc(alias = "Timeout")]
     NoAnswer,
     /// The query timed out while the peer was refusing it, or an earlier one, because of overload.
+    /// It may still have been handled, because a delayed copy can arrive after the refusal.
     Busy,
     /// The peer has no handler for queries of this name.
     #[doc(alias = "NoHandler")]

@@ -41,7 +41,7 @@ foca_core::counters! {
         /// awaiting a response.
         pub questions_refused: u64,
         /// Queries dropped as late duplicates, because their sender reused a number, or because
-        /// they were overtaken by too many later ones of their sender.
+        /// they were overtaken by too many later ones of their sender on the network.
         pub queries_stale: u64,
         /// Records of past query numbers, kept to detect duplicates, that were evicted because more
         /// than 16,384 addresses sent queries, or one address started too many sequences of numbers.
@@ -64,5 +64,7 @@ foca_core::counters! {
         pub queries_rejected: u64,
         /// Local user events rejected with `EventError::TooMany`.
         pub events_rejected: u64,
+        /// The part of `questions_refused` that arrived in bursts, and was not due to slow handlers.
+        pub queries_refused_in_bursts: u64,
     }
 }

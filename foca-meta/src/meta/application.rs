@@ -174,9 +174,9 @@ impl<I: Identity> Meta<I> {
         self.events.log.pop()
     }
 
-    /// Sends a query to a member, which may be this node, and returns the query's number.
+    /// Sends a query to a member, which may be this node, and returns the query's ID.
     ///
-    /// [`poll_response`](Self::poll_response) reports the result under that number. `timeout` is
+    /// [`poll_response`](Self::poll_response) reports the result under that ID. `timeout` is
     /// capped at [`QUERY_TIME_MAX`](crate::QUERY_TIME_MAX).
     ///
     /// # Errors
@@ -204,16 +204,16 @@ impl<I: Identity> Meta<I> {
             return Err(QueryError::Down);
         }
         let outgoing = &mut self.queries.outgoing;
-        let number = outgoing.add(now, to, (name, payload), timeout, foca.identity())?;
+        let id = outgoing.add(now, to, (name, payload), timeout, foca.identity())?;
         if is_local {
-            self.queries.deliver_locally(now, number);
+            self.queries.deliver_locally(now, id);
         }
         self.queries.send_due(now, &mut self.outbox, foca);
-        Ok(number)
+        Ok(id)
     }
 
-    /// Numbers new queries from a fresh random start, into which `entropy` is mixed. Pending queries
-    /// keep their numbers.
+    /// Numbers new queries from a fresh random start, into which `entropy` is mixed. Queries that
+    /// were transmitted keep their numbers.
     ///
     /// Call it after a stall or a jump of the wall clock. The process may then have been restored
     /// from a snapshot, and peers drop queries whose numbers they have already seen.
@@ -222,11 +222,11 @@ impl<I: Identity> Meta<I> {
     }
 
     /// Cancels a pending outgoing query. It is no longer retransmitted and reports no result.
-    pub fn cancel_query(&mut self, number: u32) {
-        self.queries.outgoing.cancel(number);
+    pub fn cancel_query(&mut self, id: u32) {
+        self.queries.outgoing.cancel(id);
     }
 
-    /// Returns the number and result of the next completed outgoing query.
+    /// Returns the ID and result of the next completed outgoing query.
     #[must_use]
     pub fn poll_response(&mut self) -> Option<(u32, Result<Vec<u8>, QueryError>)> {
         self.queries.outgoing.pop()

@@ -405,7 +405,8 @@ impl<I: Identity> Meta<I> {
         stats.events_late = self.events.log.late;
         stats.events_missed += self.events.log.unread;
         stats.questions_repeated = self.queries.outgoing.repeated;
-        stats.questions_refused = self.queries.incoming.too_many;
+        stats.questions_refused = self.queries.incoming.slow + self.queries.incoming.bursts;
+        stats.queries_refused_in_bursts = self.queries.incoming.bursts;
         stats.queries_cache_full = self.queries.incoming.cache_full;
         stats.queries_rejected = self.queries.outgoing.rejected;
         stats.mtu_black_holes = self.mtu.black_holes;

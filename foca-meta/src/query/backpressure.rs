@@ -1,67 +1,192 @@
-//! Queries that wait for a busy peer, because it has refused them or an earlier one.
+//! The queries to one peer: how many may be in flight, and which goes next.
 //!
-//! They follow its responses in order. Were they retransmitted instead, each free place at the peer
-//! would go to a random one, and some would time out even though the peer keeps up on average.
+//! Queries beyond the window wait here, and follow the peer's responses. Were they retransmitted
+//! instead, each free slot at the peer would go to a random one, and some would time out even though
+//! the peer keeps up on average.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use core::time::Duration;
 
 use foca_core::Instant;
 
-/// The time at which half of a query's timeout has passed, and its number.
-pub(super) type Position = (Instant, u32);
+use crate::config::{QUERIES_PER_MEMBER_MAX, QUERY_BACKOFF_MAX, QUERY_BACKOFF_MIN};
+use crate::query::pending::{State, Ticket};
 
-/// A response lets one query follow. One in this many lets two follow, so that the queue drains once
-/// the peer has recovered.
-const RESPONSES_PER_INCREASE: u8 = 8;
+/// A smaller window would slow down bursts to distant peers. A larger one would delay urgent queries,
+/// because the part of it that a slow peer refuses goes first.
+const INITIAL_WINDOW: usize = 4 * QUERIES_PER_MEMBER_MAX;
 
-#[derive(Default)]
-struct Queue {
-    queries: BTreeSet<Position>,
-    responses: u8,
-    responded_at: Option<Instant>,
+/// Each result widens the window by one. At a busy peer, only one in this many does.
+const RESULTS_PER_INCREASE: u32 = 8;
+
+/// One turn in this many goes to the oldest query, or short timeouts would starve long ones.
+const TURNS_PER_OLDEST: u32 = 4;
+
+/// A query is urgent once it has waited for its timeout divided by this, and then yields no turn.
+const URGENT_DIVISOR: u32 = 4;
+
+/// The number of recent queries over which the response time is averaged.
+const SMOOTHING: u32 = 8;
+
+/// A response often takes longer than the average by that divided by this.
+const JITTER_DIVISOR: u32 = 4;
+
+/// Nearly every response arrives within this many response times and one retransmission.
+const AMPLE_RESPONSE_TIMES: u32 = 4;
+
+pub(super) struct PeerQueue {
+    /// The number of queries that are `Held`, `Sent`, `Resent` or `Accepted`.
+    in_flight: usize,
+    /// How many may be in flight before others wait.
+    window: usize,
+    /// Whether the peer has refused a query since the queue was last empty.
+    is_busy: bool,
+    /// The `Refused` and `Ignored` queries, oldest first.
+    refused: BTreeSet<(Instant, u32)>,
+    /// The `Waiting` queries, oldest first.
+    waiting: BTreeMap<(Instant, u32), Ticket>,
+    /// The same by deadline, without those that were found to be late.
+    timely: BTreeSet<Ticket>,
+    /// The average time from a query's first transmission to its result or timeout.
+    response_time: Option<Duration>,
+    results: u32,
+    turns: u32,
 }
 
-pub(super) struct BusyPeers<A>(BTreeMap<A, Queue>);
-
-impl<A: Clone + Ord> BusyPeers<A> {
+impl PeerQueue {
     pub(super) const fn new() -> Self {
-        Self(BTreeMap::new())
-    }
-
-    pub(super) fn is_busy(&self, peer: &A) -> bool {
-        self.0.contains_key(peer)
-    }
-
-    /// Returns when a busy peer last completed a query.
-    pub(super) fn responded_at(&self, peer: &A) -> Option<Instant> {
-        self.0.get(peer)?.responded_at
-    }
-
-    pub(super) fn insert(&mut self, peer: &A, query: Position) {
-        let queue = self.0.entry(peer.clone()).or_default();
-        queue.queries.insert(query);
-    }
-
-    pub(super) fn remove(&mut self, peer: &A, query: Position) {
-        if let Some(queue) = self.0.get_mut(peer)
-            && queue.queries.remove(&query)
-            && queue.queries.is_empty()
-        {
-            self.0.remove(peer);
+        Self {
+            in_flight: 0,
+            window: INITIAL_WINDOW,
+            is_busy: false,
+            refused: BTreeSet::new(),
+            waiting: BTreeMap::new(),
+            timely: BTreeSet::new(),
+            response_time: None,
+            results: 0,
+            turns: 0,
         }
     }
 
-    /// Records that a peer has completed a query, and returns the queries that may follow.
-    pub(super) fn on_response(&mut self, now: Instant, peer: &A) -> [Option<Position>; 2] {
-        let Some(queue) = self.0.get_mut(peer) else {
-            return [None; 2];
+    pub(super) const fn is_busy(&self) -> bool {
+        self.is_busy
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.in_flight + self.queued() == 0
+    }
+
+    /// Returns whether a query may have its turn now.
+    pub(super) fn is_ready(&self) -> bool {
+        // A retransmission reopens a closed window, but only a transmitted query can cause one.
+        let is_stuck = self.in_flight == 0 && self.refused.is_empty();
+        self.queued() > 0 && (self.in_flight < self.window || is_stuck)
+    }
+
+    fn queued(&self) -> usize {
+        self.refused.len() + self.waiting.len()
+    }
+
+    /// Records that a query has entered `state`.
+    pub(super) fn insert(&mut self, ticket: Ticket, state: State) {
+        match state {
+            State::Waiting => {
+                self.waiting.insert(ticket.age(), ticket);
+                self.timely.insert(ticket);
+            }
+            State::Held | State::Sent | State::Resent | State::Accepted => {
+                self.in_flight += 1;
+                self.window = self.window.max(self.in_flight);
+            }
+            State::Refused | State::Ignored => {
+                self.refused.insert(ticket.age());
+                self.window = self.in_flight;
+                self.is_busy = true;
+            }
+        }
+    }
+
+    /// Records that a query has left `state`.
+    pub(super) fn remove(&mut self, ticket: Ticket, state: State) {
+        match state {
+            State::Waiting => {
+                self.waiting.remove(&ticket.age());
+                self.timely.remove(&ticket);
+            }
+            State::Held | State::Sent | State::Resent | State::Accepted => self.in_flight -= 1,
+            State::Refused | State::Ignored => drop(self.refused.remove(&ticket.age())),
+        }
+        if self.queued() == 0 {
+            self.is_busy = false;
+        }
+    }
+
+    /// Records how long a transmitted query took to get its result, or to time out.
+    pub(super) fn on_response_time(&mut self, elapsed: Duration) {
+        let average = self.response_time.unwrap_or(elapsed);
+        self.response_time = Some((average * (SMOOTHING - 1) + elapsed) / SMOOTHING);
+    }
+
+    /// Returns the initial retransmission delay. A busy peer would spend its rate limit on
+    /// responding twice, if a query were retransmitted while its response is under way.
+    pub(super) fn backoff(&self) -> Duration {
+        let response_time = self.response_time.filter(|_| self.is_busy);
+        (QUERY_BACKOFF_MIN + response_time.unwrap_or_default()).min(QUERY_BACKOFF_MAX)
+    }
+
+    /// Widens the window, if it is in the way, because the peer has completed a query.
+    pub(super) fn on_result(&mut self) {
+        self.results = self.results.wrapping_add(1);
+        let may_grow = !self.is_busy || self.results.is_multiple_of(RESULTS_PER_INCREASE);
+        if may_grow && self.window < self.in_flight + self.queued() {
+            self.window += 1;
+        }
+    }
+
+    /// Widens the window because a query is overdue, and results may be long in coming.
+    pub(super) fn on_retransmission(&mut self) {
+        let window = match self.is_busy {
+            // The peer may have recovered from refusing everything.
+            true => QUERIES_PER_MEMBER_MAX,
+            // Queries that never get a response must not block all others.
+            false => self.in_flight + 1,
         };
-        queue.responded_at = Some(now);
-        queue.responses = (queue.responses + 1) % RESPONSES_PER_INCREASE;
-        // In strict order, an overload would spend the peer's time on queries that are about to time
-        // out.
-        let timely = queue.queries.range((now, 0)..);
-        let mut next = timely.chain(queue.queries.range(..(now, 0))).copied();
-        [next.next(), next.next().filter(|_| queue.responses == 0)]
+        self.window = self.window.max(window);
+    }
+
+    /// Returns the query whose turn it is.
+    pub(super) fn next(&mut self, now: Instant) -> Option<u32> {
+        // These have numbers, which the peer takes for duplicates once many later ones have passed.
+        if let Some(&(_, id)) = self.refused.first() {
+            return Some(id);
+        }
+        // In strict order, an overload would spend the peer's time on queries that time out anyway.
+        while let Some(first) = self.timely.first()
+            && self.is_late(now, first)
+        {
+            self.timely.pop_first();
+        }
+        let Some(first) = self.timely.first() else {
+            return self.waiting.values().next_back().map(|newest| newest.id);
+        };
+        self.turns = self.turns.wrapping_add(1);
+        let is_urgent = first.created_at + first.timeout() / URGENT_DIVISOR <= now;
+        if is_urgent || !self.turns.is_multiple_of(TURNS_PER_OLDEST) {
+            return Some(first.id);
+        }
+        self.waiting.values().next().map(|oldest| oldest.id)
+    }
+
+    /// Returns whether a query has too little time left for a response.
+    fn is_late(&self, now: Instant, ticket: &Ticket) -> bool {
+        let response_time = self.response_time.unwrap_or_default();
+        let left = ticket.deadline.duration_since(now);
+        // A timeout below the average belongs to a query that is quicker than the others.
+        if response_time < ticket.timeout() && left < response_time + response_time / JITTER_DIVISOR
+        {
+            return true;
+        }
+        let ample = AMPLE_RESPONSE_TIMES * response_time + QUERY_BACKOFF_MIN;
+        left < ample.min(ticket.timeout() / 2)
     }
 }

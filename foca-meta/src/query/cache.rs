@@ -34,6 +34,9 @@ const OPEN_ENTRY_BYTES: usize = ENTRY_BYTES + RESPONSE_BYTES_MAX;
 /// holds many later ones.
 const IDLE_TIME: Duration = QUERY_BACKOFF_MAX.saturating_mul(3);
 
+/// A query that is open for this long has a slow handler, rather than one that has yet to run.
+const SLOW_TIME: Duration = Duration::from_millis(10);
+
 /// Interval between sweeps for expired entries.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -84,6 +87,15 @@ pub(super) struct Caller<I> {
     entries: BTreeMap<u32, Entry>,
     /// Until when the caller counts as short of room, because it was refused.
     contends_until: Instant,
+    /// The number of queries that had been open for [`SLOW_TIME`] at the last sweep.
+    slow: usize,
+}
+
+impl<I> Caller<I> {
+    /// Returns whether slow handlers account for at least half of the open queries.
+    pub(super) const fn is_mostly_slow(&self) -> bool {
+        2 * self.slow >= self.usage.open
+    }
 }
 
 pub(crate) struct ResponseCache<I: Identity> {
@@ -122,20 +134,24 @@ impl<I: Identity> ResponseCache<I> {
                 usage: Usage::CALLER,
                 entries: BTreeMap::new(),
                 contends_until: now,
+                slow: 0,
             }
         });
         caller.peer.clone_from(peer);
     }
 
-    /// Returns whether a known caller may add an entry.
-    pub(super) fn admit(&mut self, now: Instant, addr: &I::Addr) -> bool {
+    /// Returns whether a caller may add an entry.
+    pub(super) fn has_room(&self, caller: &Caller<I>) -> bool {
         let free = CACHE_BYTES_MAX.saturating_sub(self.usage.bytes + OPEN_ENTRY_BYTES);
         let share = (SHARE_PER_FREE * free).min(CACHE_BYTES_MAX / self.contenders.max(1));
-        let caller = self.callers.get_mut(addr);
-        let refused = caller.filter(|caller| caller.usage.bytes >= share);
-        refused
-            .map(|caller| caller.contends_until = now + IDLE_TIME)
-            .is_none()
+        caller.usage.bytes < share
+    }
+
+    /// Records that a caller was refused for lack of room.
+    pub(super) fn contend(&mut self, now: Instant, addr: &I::Addr) {
+        if let Some(caller) = self.callers.get_mut(addr) {
+            caller.contends_until = now + IDLE_TIME;
+        }
     }
 
     pub(super) fn caller(&self, addr: &I::Addr) -> Option<&Caller<I>> {
@@ -196,6 +212,7 @@ impl<I: Identity> ResponseCache<I> {
             self.open_callers += usize::from(caller.usage.open > 0);
             let must_shrink = contends || is_full && caller.usage.bytes >= average;
             caller.usage = Usage::CALLER;
+            caller.slow = 0;
             caller.entries.retain(|number, entry| {
                 if entry.deadline <= now {
                     entry.response = Response::Retry;
@@ -205,6 +222,9 @@ impl<I: Identity> ResponseCache<I> {
                 if is_done && entry.received_at + IDLE_TIME <= now {
                     self.expired.insert(addr, *number);
                     return false;
+                }
+                if entry.response == Response::Pending && entry.received_at + SLOW_TIME <= now {
+                    caller.slow += 1;
                 }
                 let usage = Usage::of(&entry.response);
                 caller.usage.exchange(Usage::default(), usage);

@@ -17,9 +17,37 @@ use crate::query::cache::{Entry, ResponseCache};
 use crate::query::round_robin::RoundRobin;
 use crate::wire::query::{Query, Response};
 
-/// Maximum number of responses to one caller that wait for the rate limit, and of refusals. Further
-/// queries are refused, so that their responses are not computed only to arrive too late.
+/// The part of [`INCOMING_QUERIES_MAX`] that callers divide equally. The rest is left for new ones.
+const SHARED_QUERIES: usize = INCOMING_QUERIES_MAX - 512;
+
+/// Maximum number of responses to one caller that wait to be sent. Further queries are refused, so
+/// that their responses are not computed only to arrive too late.
 const BACKLOG_MAX: usize = 32;
+
+/// The same for exempt queries. It leaves them room when the caller's others have filled the
+/// backlog, and as many again are about to.
+const EXEMPT_BACKLOG_MAX: usize = 2 * BACKLOG_MAX + QUERIES_PER_MEMBER_MAX;
+
+/// Maximum number of refusals to one caller that wait to be sent. They delay its responses, and a
+/// few suffice to slow it down.
+const REFUSALS_MAX: usize = 32;
+
+/// Maximum number of other replies to one caller that wait to be sent, beyond which a retransmission
+/// gets none. It leaves room above the fullest backlog.
+const REPLIES_MAX: usize = EXEMPT_BACKLOG_MAX + BACKLOG_MAX;
+
+/// Why a query was refused.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Refusal {
+    /// Too many queries await a response, because the application is slow.
+    SlowHandler,
+    /// Too many queries arrived before the application could run, or its responses be sent.
+    Burst,
+    /// The caller has used its share of the response cache.
+    CacheFull,
+    /// Too many responses wait for the rate limit.
+    RateLimit,
+}
 
 /// A query received from a member.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -46,8 +74,9 @@ pub(crate) struct IncomingQueries<I: Identity> {
     backlog: RoundRobin<I::Addr, Message>,
     /// When the rate limit allows the next response, if it has delayed one.
     backlog_due: Option<Instant>,
-    /// The numbers of queries refused because of open queries, the cache, and the rate limit.
-    pub(crate) too_many: u64,
+    /// The numbers of refused queries, by reason. `limited` also counts delayed and dropped replies.
+    pub(crate) slow: u64,
+    pub(crate) bursts: u64,
     pub(crate) cache_full: u64,
     pub(crate) limited: u64,
     pub(crate) stale: u64,
@@ -61,7 +90,8 @@ impl<I: Identity> IncomingQueries<I> {
             unread: RoundRobin::new(),
             backlog: RoundRobin::new(),
             backlog_due: None,
-            too_many: 0,
+            slow: 0,
+            bursts: 0,
             cache_full: 0,
             limited: 0,
             stale: 0,
@@ -107,8 +137,8 @@ impl<I: Identity> IncomingQueries<I> {
         }
         // A local query is not retransmitted, and slow handlers must not block `foca-agent ping`.
         let is_exempt = is_local || is_reserved(query.name);
-        if let Some(refusals) = self.exceeded_limit(now, addr, is_exempt) {
-            *refusals += 1;
+        if let Some(refusal) = self.refusal(addr, is_exempt) {
+            self.on_refusal(now, addr, refusal);
             return Some(Reply::Refuse);
         }
         let within = Duration::from_millis(query.millis.into()).min(QUERY_TIME_MAX);
@@ -130,32 +160,43 @@ impl<I: Identity> IncomingQueries<I> {
         None
     }
 
-    /// Returns the counter of the limit that one more query of this caller would exceed.
-    /// `is_exempt` admits it despite the caller's other queries.
-    fn exceeded_limit(
-        &mut self,
-        now: Instant,
-        addr: &I::Addr,
-        is_exempt: bool,
-    ) -> Option<&mut u64> {
-        let open = self.cache.caller(addr)?.usage.open;
-        // Callers get equal parts, and leave room for new ones.
-        let share = INCOMING_QUERIES_MAX / 8 * 7 / self.cache.open_callers.max(1);
+    /// Returns why one more query of this caller must be refused, if it must. `is_exempt` admits it
+    /// despite the caller's other queries.
+    fn refusal(&self, addr: &I::Addr, is_exempt: bool) -> Option<Refusal> {
+        let caller = self.cache.caller(addr)?;
+        let (open_max, backlog_max) = match is_exempt {
+            true => (INCOMING_QUERIES_MAX, EXEMPT_BACKLOG_MAX),
+            false => (QUERIES_PER_MEMBER_MAX, BACKLOG_MAX),
+        };
+        let share = (SHARED_QUERIES / self.cache.open_callers.max(1)).max(1);
         let free = INCOMING_QUERIES_MAX.saturating_sub(self.cache.usage.open);
         let backlog = self.backlog.iter(addr).filter(|reply| !is_refusal(reply));
-        let backlog_max = if is_exempt { 3 } else { 1 } * BACKLOG_MAX;
-        if open >= share.max(1).min(free) || open >= QUERIES_PER_MEMBER_MAX && !is_exempt {
-            Some(&mut self.too_many)
-        } else if !self.cache.admit(now, addr) {
-            Some(&mut self.cache_full)
+        if caller.usage.open >= open_max.min(share).min(free) {
+            Some(match caller.is_mostly_slow() {
+                true => Refusal::SlowHandler,
+                false => Refusal::Burst,
+            })
+        } else if !self.cache.has_room(caller) {
+            Some(Refusal::CacheFull)
         } else if backlog.count() >= backlog_max {
-            // A burst also fills the backlog, before the next transmission.
             Some(match self.backlog_due {
-                Some(_) => &mut self.limited,
-                None => &mut self.too_many,
+                Some(_) => Refusal::RateLimit,
+                None => Refusal::Burst,
             })
         } else {
             None
+        }
+    }
+
+    fn on_refusal(&mut self, now: Instant, addr: &I::Addr, refusal: Refusal) {
+        match refusal {
+            Refusal::SlowHandler => self.slow += 1,
+            Refusal::Burst => self.bursts += 1,
+            Refusal::RateLimit => self.limited += 1,
+            Refusal::CacheFull => {
+                self.cache_full += 1;
+                self.cache.contend(now, addr);
+            }
         }
     }
 
@@ -174,7 +215,10 @@ impl<I: Identity> IncomingQueries<I> {
 
     /// Records that the rate limit allows the next response only at `due`.
     pub(crate) fn delay_backlog(&mut self, due: Instant) {
-        self.limited += u64::from(self.backlog_due.replace(due).is_none());
+        if self.backlog_due.is_none() {
+            self.limited += 1;
+        }
+        self.backlog_due = Some(due);
     }
 
     /// Drops what is left of the queries that have timed out.
@@ -213,11 +257,15 @@ impl<I: Identity> IncomingQueries<I> {
     pub(crate) fn reply(&mut self, addr: &I::Addr, number: u32, reply: Reply) {
         let message = Message::Response(number, reply);
         let is_alike = |other: &&Message| is_refusal(other) == is_refusal(&message);
-        let limit = if is_refusal(&message) { 1 } else { 4 } * BACKLOG_MAX;
-        match self.backlog.iter(addr).filter(is_alike).count() < limit {
-            true => self.enqueue(addr, message),
+        let limit = match reply {
+            Reply::Refuse => REFUSALS_MAX,
+            Reply::Cached | Reply::Decline | Reply::Retry => REPLIES_MAX,
+        };
+        if self.backlog.iter(addr).filter(is_alike).count() < limit {
+            self.enqueue(addr, message);
+        } else if reply != Reply::Refuse {
             // A refusal has been counted under its own reason.
-            false => self.limited += u64::from(!is_refusal(&message)),
+            self.limited += 1;
         }
     }
 
@@ -305,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn burst_is_not_blamed_on_the_rate_limit() {
+    fn burst_is_blamed_on_neither_the_handler_nor_the_rate_limit() {
         let mut incoming = IncomingQueries::new(1);
         let addr = SocketAddr::from(([10, 0, 0, 1], 7946));
         let receive = |incoming: &mut IncomingQueries<_>, number| {
@@ -325,9 +373,15 @@ mod tests {
             }
         };
         (0..100).for_each(|number| receive(&mut incoming, number));
-        assert_eq!((incoming.too_many, incoming.limited), (68, 0));
+        assert_eq!(
+            (incoming.bursts, incoming.slow, incoming.limited),
+            (68, 0, 0)
+        );
         incoming.delay_backlog(Instant::from_micros(1));
         receive(&mut incoming, 100);
-        assert_eq!((incoming.too_many, incoming.limited), (68, 2));
+        assert_eq!(
+            (incoming.bursts, incoming.slow, incoming.limited),
+            (68, 0, 2)
+        );
     }
 }

@@ -6,24 +6,31 @@ pub(crate) mod incoming;
 mod numbering;
 pub(crate) mod outgoing;
 mod pacing;
+mod pending;
 mod replay;
 mod round_robin;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
+use crate::config::QUERY_BACKOFF_MIN;
 use crate::error::QueryError;
 use crate::outbox::{Message, Outbox, Peer, Reply};
 use crate::query::incoming::{IncomingQueries, UserQuery};
 use crate::query::outgoing::OutgoingQueries;
+use crate::query::pending::State;
 use crate::wire::query::{Query, Response};
 
 /// Both ends of this node's queries. A query to the node itself passes through both.
 pub(crate) struct Queries<I: Identity> {
     pub(crate) outgoing: OutgoingQueries<I>,
     pub(crate) incoming: IncomingQueries<I>,
+    /// The peers that were recently asked whether they support queries, and when to forget them.
+    greeted: BTreeSet<I::Addr>,
+    greeted_until: Instant,
 }
 
 impl<I: Identity> Queries<I> {
@@ -31,12 +38,14 @@ impl<I: Identity> Queries<I> {
         Self {
             outgoing: OutgoingQueries::new(seed, generation, now),
             incoming: IncomingQueries::new(seed),
+            greeted: BTreeSet::new(),
+            greeted_until: now,
         }
     }
 
     /// Hands a query that this node has sent to itself to the receiving end.
-    pub(crate) fn deliver_locally(&mut self, now: Instant, number: u32) {
-        if let Some(pending) = self.outgoing.get(number)
+    pub(crate) fn deliver_locally(&mut self, now: Instant, id: u32) {
+        if let Some((number, pending)) = self.outgoing.on_transmit(now, id)
             && let query = pending.to_wire(number, pending.millis(now))
             && let Some(reply) = self.incoming.receive(now, &pending.to, query, true)
         {
@@ -44,7 +53,7 @@ impl<I: Identity> Queries<I> {
                 Reply::Decline => QueryError::Unanswered,
                 Reply::Cached | Reply::Refuse | Reply::Retry => QueryError::Busy,
             };
-            self.outgoing.complete(number, Err(error));
+            self.outgoing.complete(id, Err(error));
         }
     }
 
@@ -73,8 +82,11 @@ impl<I: Identity> Queries<I> {
     ) {
         if query.from.addr() != local {
             self.incoming.respond(query, response);
-        } else if self.incoming.remove_local(query) {
-            self.outgoing.complete(query.number, outcome(&response));
+        } else if self.incoming.remove_local(query)
+            && let Some(pending) = self.outgoing.by_number(query.number)
+        {
+            let id = pending.ticket.id;
+            self.outgoing.complete(id, outcome(&response));
         }
     }
 
@@ -87,24 +99,23 @@ impl<I: Identity> Queries<I> {
         response: &Response<&[u8]>,
         outbox: &mut Outbox<I>,
     ) {
-        let pending = self.outgoing.get_mut(number);
+        let pending = self.outgoing.by_number(number);
         let Some(pending) = pending.filter(|pending| pending.to.id == from.id) else {
             return;
         };
-        let had_token = pending.to.echo != 0;
-        pending.to.echo = from.echo;
-        // A request for address validation says nothing about the query's number.
-        pending.is_silent &= *response == Response::Retry && !had_token;
-        let is_retry = *response == Response::Retry;
-        if is_retry && !had_token {
-            let millis = pending.millis(now);
-            outbox.push(&pending.to, Message::Query { number, millis });
+        let (id, millis) = (pending.ticket.id, pending.millis(now));
+        // Unless the peer is known to be busy, it may only want this node to verify its address.
+        let lacks_token = pending.to.echo == 0 && !self.outgoing.is_busy(&from.id, &pending.name);
+        let Some(to) = self.outgoing.set_token(id, from.echo) else {
             return;
-        }
-        self.outgoing.on_response(number, is_retry);
-        if matches!(response, Response::Done { .. } | Response::NoHandler) {
-            self.outgoing.complete(number, outcome(response));
-            self.outgoing.release(now, from.id.addr());
+        };
+        match response {
+            Response::Retry if lacks_token => outbox.push(to, Message::Query { number, millis }),
+            Response::Retry => self.outgoing.on_status(id, State::Refused),
+            Response::Pending => self.outgoing.on_status(id, State::Accepted),
+            Response::Done { .. } | Response::NoHandler => {
+                self.outgoing.on_result(now, id, outcome(response));
+            }
         }
     }
 
@@ -115,8 +126,8 @@ impl<I: Identity> Queries<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
-        while let Some(number) = self.outgoing.next_due(now) {
-            self.send_query(now, number, outbox, foca);
+        while let Some(id) = self.outgoing.next_due(now) {
+            self.send_query(now, id, outbox, foca);
         }
     }
 
@@ -125,22 +136,40 @@ impl<I: Identity> Queries<I> {
     fn send_query<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
-        number: u32,
+        id: u32,
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
-        let Some(pending) = self.outgoing.get(number) else {
+        let Some(pending) = self.outgoing.get(id) else {
             return;
         };
-        let id = &pending.to.id;
-        if !is_active(id, foca) {
-            self.outgoing.complete(number, Err(QueryError::Down));
-        } else if foca.is_extended(id) == Some(true) {
+        let peer = &pending.to.id;
+        if !is_active(peer, foca) {
+            self.outgoing.complete(id, Err(QueryError::Down));
+        } else if foca.is_extended(peer) != Some(true) {
+            self.greet(now, &peer.clone(), foca);
+            self.outgoing.hold(id);
+        } else if let Some((number, pending)) = self.outgoing.on_transmit(now, id) {
             let millis = pending.millis(now);
             outbox.push(&pending.to, Message::Query { number, millis });
-        } else {
-            foca.greet(now, id);
-            self.outgoing.held.insert(number);
+        }
+    }
+
+    /// Asks a peer whether it supports queries, unless such a request is under way. One for each
+    /// query of a burst would use up the core's replies to that peer, which then suspects this node.
+    fn greet(
+        &mut self,
+        now: Instant,
+        peer: &I,
+        foca: &mut Foca<I, impl Codec<I>, impl Broadcasts<I>>,
+    ) {
+        if self.greeted_until <= now {
+            self.greeted.clear();
+            self.greeted_until = now + QUERY_BACKOFF_MIN;
+        }
+        let is_first = self.greeted.insert(peer.addr().clone());
+        if is_first || foca.is_extended(peer).is_some() {
+            foca.greet(now, peer);
         }
     }
 
@@ -152,12 +181,11 @@ impl<I: Identity> Queries<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
-        for number in core::mem::take(&mut self.outgoing.held) {
-            let pending = self.outgoing.get(number);
-            match pending.map(|pending| foca.is_extended(&pending.to.id)) {
-                Some(Some(true)) => self.send_query(now, number, outbox, foca),
-                Some(Some(false)) => self.outgoing.complete(number, Err(QueryError::TakesNoPart)),
-                Some(None) => drop(self.outgoing.held.insert(number)),
+        for id in self.outgoing.held.clone() {
+            let pending = self.outgoing.get(id);
+            match pending.and_then(|pending| foca.is_extended(&pending.to.id)) {
+                Some(true) => self.send_query(now, id, outbox, foca),
+                Some(false) => self.outgoing.complete(id, Err(QueryError::TakesNoPart)),
                 None => {}
             }
         }

@@ -1,80 +1,49 @@
-//! Outgoing queries: transmission and timeouts.
+//! Outgoing queries: their timers, and the transitions between their [`State`]s.
+//!
+//! A new query waits for its turn. The [`Pacer`] picks a peer, and that peer's [`PeerQueue`] picks
+//! the query. Queries with reserved names skip the latter.
 
-use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
+use core::mem::replace;
 use core::time::Duration;
 
 use foca_core::{Identity, Instant};
 
 use crate::config::{
-    OUTGOING_QUERIES_MAX, PING_QUERY, QUERY_BACKOFF_MAX, QUERY_TIME_MAX, is_reserved,
+    OUTGOING_QUERIES_MAX, PING_QUERY, QUERY_BACKOFF_MAX, QUERY_BACKOFF_MIN, QUERY_TIME_MAX,
+    is_reserved,
 };
 use crate::error::QueryError;
 use crate::outbox::Peer;
-use crate::query::backpressure::BusyPeers;
+use crate::query::backpressure::PeerQueue;
 use crate::query::numbering::Numbering;
-use crate::query::pacing::Pacer;
-use crate::wire::query::Query;
+use crate::query::pacing::{Pacer, Turn};
+use crate::query::pending::{PendingQuery, State, Ticket};
 
 /// The part of [`OUTGOING_QUERIES_MAX`] that queries to busy peers cannot take.
 const RESERVED_QUERIES: usize = 1_024;
 
-/// Initial retransmission delay. It doubles after each attempt, up to [`QUERY_BACKOFF_MAX`].
-const BACKOFF_MIN: Duration = Duration::from_millis(250);
-
-/// An outgoing query that is waiting for its response.
-pub(crate) struct PendingQuery<I> {
-    /// The query's destination, with the address validation token that it sent most recently.
-    pub(crate) to: Peer<I>,
-    name: Box<str>,
-    payload: Box<[u8]>,
-    deadline: Instant,
-    /// When half of the timeout has passed.
-    half_time: Instant,
-    /// Time of the next transmission, or else `deadline`.
-    due: Instant,
-    backoff: Duration,
-    /// Whether the query has been transmitted, and the peer has neither accepted nor rejected it.
-    pub(crate) is_silent: bool,
-    /// Whether the peer's latest response was a refusal, or the query has only waited for the peer.
-    is_refused: bool,
-    /// Until when the query may wait for its turn at a busy peer instead of being transmitted.
-    wait_until: Instant,
-}
-
-impl<I> PendingQuery<I> {
-    fn is_unsent(&self) -> bool {
-        self.backoff == BACKOFF_MIN
-    }
-
-    pub(crate) fn to_wire(&self, number: u32, millis: u32) -> Query<'_> {
-        Query {
-            number,
-            millis,
-            name: &self.name,
-            payload: &self.payload,
-        }
-    }
-
-    /// Returns the milliseconds left until the query times out.
-    pub(crate) fn millis(&self, now: Instant) -> u32 {
-        self.deadline.duration_since(now).as_millis() as u32
-    }
-}
+/// Room for pings beyond [`OUTGOING_QUERIES_MAX`]. An election pings all its participants at once.
+const RESERVED_PINGS: usize = 16_384;
 
 /// The response payload of a query, or the reason why there is none.
 pub(crate) type Outcome = Result<Vec<u8>, QueryError>;
 
 /// Pending outgoing queries, and the results that the application has not read yet.
 pub(crate) struct OutgoingQueries<I: Identity> {
+    /// The pending queries, by ID.
     pending: BTreeMap<u32, PendingQuery<I>>,
+    next_id: u32,
+    /// The IDs of the transmitted queries, by number.
+    ids: BTreeMap<u32, u32>,
     /// The pending queries, by `due`.
     timers: BTreeSet<(Instant, u32)>,
-    pacer: Pacer,
-    busy: BusyPeers<I::Addr>,
-    /// Queries that are held back until their destination shows whether it supports queries.
-    pub(crate) held: BTreeSet<u32>,
+    /// The queries that are `Held`.
+    pub(super) held: BTreeSet<u32>,
+    /// The peers with pending queries, not counting those with reserved names.
+    peers: BTreeMap<I::Addr, PeerQueue>,
+    pacer: Pacer<I::Addr>,
     completed: VecDeque<(u32, Outcome)>,
     pub(crate) numbering: Numbering,
     pub(crate) repeated: u64,
@@ -85,10 +54,12 @@ impl<I: Identity> OutgoingQueries<I> {
     pub(crate) fn new(seed: u64, generation: u64, now: Instant) -> Self {
         Self {
             pending: BTreeMap::new(),
+            next_id: 0,
+            ids: BTreeMap::new(),
             timers: BTreeSet::new(),
-            pacer: Pacer::default(),
-            busy: BusyPeers::new(),
             held: BTreeSet::new(),
+            peers: BTreeMap::new(),
+            pacer: Pacer::new(),
             completed: VecDeque::new(),
             numbering: Numbering::new(seed, generation, now),
             repeated: 0,
@@ -101,7 +72,7 @@ impl<I: Identity> OutgoingQueries<I> {
         timer.min(self.pacer.due())
     }
 
-    /// Registers a query and returns its number. A query to the `local` node is never transmitted.
+    /// Registers a query and returns its ID. A query to the `local` node is never transmitted.
     pub(crate) fn add(
         &mut self,
         now: Instant,
@@ -110,186 +81,262 @@ impl<I: Identity> OutgoingQueries<I> {
         timeout: Duration,
         local: &I,
     ) -> Result<u32, QueryError> {
-        let must_wait = !is_reserved(name) && self.busy.is_busy(to.addr());
-        let reserved = if must_wait { RESERVED_QUERIES } else { 0 };
-        if self.pending.len() + self.completed.len() + reserved >= OUTGOING_QUERIES_MAX {
+        let limit = match name {
+            PING_QUERY => OUTGOING_QUERIES_MAX + RESERVED_PINGS,
+            _ if self.is_busy(to, name) => OUTGOING_QUERIES_MAX - RESERVED_QUERIES,
+            _ => OUTGOING_QUERIES_MAX,
+        };
+        if self.pending.len() + self.completed.len() >= limit {
             self.rejected += 1;
             return Err(QueryError::TooMany);
         }
-        let mut number = self.numbering.draw(now);
-        // A new sequence can run into an earlier one.
-        while self.pending.contains_key(&number) {
-            number = self.numbering.draw(now);
-        }
-        let timeout = timeout.min(QUERY_TIME_MAX);
-        let mut pending = PendingQuery {
+        let id = self.next_id;
+        self.next_id = id.wrapping_add(1);
+        let ticket = Ticket {
+            deadline: now + timeout.min(QUERY_TIME_MAX),
+            created_at: now,
+            id,
+        };
+        let state = match to == local {
+            true => State::Accepted,
+            false => State::Waiting,
+        };
+        let query = PendingQuery {
             to: Peer::unsolicited(to.clone()),
             name: name.into(),
             payload: payload.into(),
-            deadline: now + timeout,
-            half_time: now + timeout / 2,
-            due: now,
-            backoff: BACKOFF_MIN,
-            is_silent: false,
-            is_refused: false,
-            wait_until: Instant::ZERO,
+            ticket,
+            state,
+            first_sent: None,
+            due: ticket.deadline,
+            backoff: QUERY_BACKOFF_MIN,
         };
-        if to == local {
-            pending.due = pending.deadline;
-        } else if must_wait {
-            pending.due = pending.half_time.min(now + BACKOFF_MIN);
+        self.timers.insert((query.due, id));
+        self.pending.insert(id, query);
+        self.update_queue(id, |queue| queue.insert(ticket, state));
+        if state == State::Waiting && is_reserved(name) {
+            match name {
+                PING_QUERY => self.pacer.pings.push_front(id),
+                _ => self.pacer.reserved.push_back(id),
+            }
         }
-        self.timers.insert((pending.due, number));
-        self.pending.insert(number, pending);
-        if must_wait {
-            // The peer would refuse it too.
-            self.on_response(number, true);
-        }
-        Ok(number)
+        Ok(id)
     }
 
-    /// Records any response to a query, and whether it says that the peer is busy.
-    pub(crate) fn on_response(&mut self, number: u32, is_refused: bool) {
-        self.pacer.on_response(number);
-        let Some(pending) = self.pending.get_mut(&number) else {
-            return;
-        };
-        let (peer, position) = (pending.to.id.addr(), (pending.half_time, number));
-        pending.is_refused = is_refused;
-        if is_refused {
-            pending.wait_until = Instant::MAX;
-            self.busy.insert(peer, position);
-        } else {
-            pending.wait_until = Instant::ZERO;
-            self.busy.remove(peer, position);
-        }
+    /// Returns whether a query of this name has to wait because the peer refuses queries.
+    pub(super) fn is_busy(&self, peer: &I, name: &str) -> bool {
+        !is_reserved(name) && self.peers.get(peer.addr()).is_some_and(PeerQueue::is_busy)
     }
 
-    /// Makes the next waiting query due, because the peer has completed another.
-    pub(crate) fn release(&mut self, now: Instant, peer: &I::Addr) {
-        for (half_time, number) in self.busy.on_response(now, peer).into_iter().flatten() {
-            self.busy.remove(peer, (half_time, number));
-            self.expedite(now, number);
-        }
+    pub(super) fn get(&self, id: u32) -> Option<&PendingQuery<I>> {
+        self.pending.get(&id)
     }
 
-    /// Makes a query due now, even if its peer is busy.
-    fn expedite(&mut self, now: Instant, number: u32) {
-        if let Some(pending) = self.pending.get_mut(&number) {
-            pending.wait_until = Instant::ZERO;
-        }
-        self.schedule(number, now);
+    pub(crate) fn by_number(&self, number: u32) -> Option<&PendingQuery<I>> {
+        self.pending.get(self.ids.get(&number)?)
     }
 
-    fn schedule(&mut self, number: u32, due: Instant) {
-        if let Some(pending) = self.pending.get_mut(&number) {
-            self.timers.remove(&(pending.due, number));
-            pending.due = due.min(pending.deadline);
-            self.timers.insert((pending.due, number));
-        }
+    /// Stores the address validation token of a response, and returns the query's destination.
+    pub(super) fn set_token(&mut self, id: u32, token: u32) -> Option<&Peer<I>> {
+        let query = self.pending.get_mut(&id)?;
+        query.to.echo = token;
+        Some(&query.to)
     }
 
-    pub(crate) fn get(&self, number: u32) -> Option<&PendingQuery<I>> {
-        self.pending.get(&number)
-    }
-
-    pub(crate) fn get_mut(&mut self, number: u32) -> Option<&mut PendingQuery<I>> {
-        self.pending.get_mut(&number)
-    }
-
-    /// Fails the queries that have timed out, and returns the number of the next one to transmit.
-    pub(crate) fn next_due(&mut self, now: Instant) -> Option<u32> {
-        let number = self.handle_timers(now).or_else(|| {
-            let is_unsent = |number| {
-                self.pending
-                    .get(&number)
-                    .is_some_and(PendingQuery::is_unsent)
-            };
-            self.pacer.pop(now, is_unsent)
-        })?;
-        let pending = self.pending.get_mut(&number)?;
-        self.repeated += u64::from(!pending.is_unsent());
-        pending.is_silent |= pending.is_unsent();
-        pending.is_refused &= !pending.is_unsent();
-        // A busy peer sends a limited number of refusals, so silence may be one too. But it may also
-        // mean a lost response, which the peer keeps only while it is asked for.
-        pending.wait_until = match pending.is_silent {
-            true => now + QUERY_BACKOFF_MAX,
-            false => Instant::ZERO,
-        };
-        let due = now + pending.backoff;
-        pending.backoff = (pending.backoff * 2).min(QUERY_BACKOFF_MAX);
-        self.schedule(number, due);
-        Some(number)
+    /// Fails the queries that have timed out, and returns the ID of the next one to transmit. Pass
+    /// it to [`on_transmit`](Self::on_transmit), [`hold`](Self::hold) or
+    /// [`complete`](Self::complete).
+    pub(super) fn next_due(&mut self, now: Instant) -> Option<u32> {
+        let id = self.next_timer(now).or_else(|| self.next_turn(now))?;
+        self.back_off(now, id);
+        Some(id)
     }
 
     /// Handles expired timers up to the first that asks for a retransmission, and returns its query.
-    fn handle_timers(&mut self, now: Instant) -> Option<u32> {
+    fn next_timer(&mut self, now: Instant) -> Option<u32> {
         loop {
-            let &(_, number) = self.timers.first().filter(|(due, _)| *due <= now)?;
-            let pending = self.pending.get(&number)?;
-            let (peer, position) = (pending.to.id.addr(), (pending.half_time, number));
-            let may_wait = now < pending.wait_until;
-            let responded_at = self.busy.responded_at(peer).filter(|_| may_wait);
-            if pending.deadline <= now {
-                let error = match pending.is_refused {
+            let &(_, id) = self.timers.first().filter(|(due, _)| *due <= now)?;
+            let query = self.pending.get(&id)?;
+            let is_busy = self.is_busy(&query.to.id, &query.name);
+            if query.ticket.deadline <= now {
+                let only_waited = query.state == State::Waiting && is_busy;
+                let error = match query.state == State::Refused || only_waited {
                     true => QueryError::Busy,
                     false => QueryError::NoAnswer,
                 };
-                self.complete(number, Err(error));
-            } else if responded_at.is_some_and(|at| now < at + BACKOFF_MIN) {
-                // The queue is moving.
-                self.busy.insert(peer, position);
-                self.schedule(number, now + BACKOFF_MIN);
+                self.record_response_time(now, id);
+                self.complete(id, Err(error));
+            } else if query.state == State::Resent && is_busy {
+                self.set_state(id, State::Ignored);
+                self.back_off(now, id);
             } else {
-                self.busy.remove(peer, position);
-                if !pending.is_unsent() {
-                    return Some(number);
-                }
-                // Elections and round-trip times must not depend on the application's queries.
-                match &*pending.name {
-                    PING_QUERY => self.pacer.queue.push_front(number),
-                    _ => self.pacer.queue.push_back(number),
-                }
-                self.schedule(number, Instant::MAX);
+                self.update_queue(id, PeerQueue::on_retransmission);
+                return Some(id);
             }
         }
     }
 
-    /// Makes all pending queries to `addr` due now, so that they fail promptly if that peer has
-    /// departed or restarted.
-    pub(crate) fn wake(&mut self, now: Instant, addr: &I::Addr) {
-        let to_peer = (self.pending.iter()).filter(|(_, pending)| pending.to.id.addr() == addr);
-        for number in Vec::from_iter(to_peer.map(|(number, _)| *number)) {
-            self.expedite(now, number);
+    /// Returns the query whose turn it is.
+    fn next_turn(&mut self, now: Instant) -> Option<u32> {
+        loop {
+            let (id, backoff) = match self.pacer.next(now)? {
+                Turn::Reserved(id) => (id, QUERY_BACKOFF_MIN),
+                Turn::Peer(addr) => {
+                    let queue = self.peers.get_mut(&addr)?;
+                    (queue.next(now)?, queue.backoff())
+                }
+            };
+            if let Some(query) = self.pending.get_mut(&id) {
+                query.backoff = backoff;
+                self.pacer.on_turn(now, id);
+                return Some(id);
+            }
         }
     }
 
-    pub(crate) fn complete(&mut self, number: u32, outcome: Outcome) {
-        self.pacer.on_response(number);
-        if self.cancel(number) {
-            self.completed.push_back((number, outcome));
+    /// Sets the retransmission timer of a query.
+    fn back_off(&mut self, now: Instant, id: u32) {
+        if let Some(query) = self.pending.get_mut(&id) {
+            let due = now + query.backoff;
+            query.backoff = (query.backoff * 2).min(QUERY_BACKOFF_MAX);
+            self.schedule(id, due);
+        }
+    }
+
+    /// Holds a query back until its peer shows whether it supports queries.
+    pub(super) fn hold(&mut self, id: u32) {
+        self.set_state(id, State::Held);
+    }
+
+    /// Records the transmission of a query, and returns it with its number.
+    pub(super) fn on_transmit(&mut self, now: Instant, id: u32) -> Option<(u32, &PendingQuery<I>)> {
+        let state = match self.pending.get(&id)?.state {
+            State::Waiting | State::Held | State::Refused | State::Ignored => State::Sent,
+            State::Sent | State::Resent => State::Resent,
+            State::Accepted => State::Accepted,
+        };
+        self.set_state(id, state);
+        let query = self.pending.get_mut(&id)?;
+        if let Some((number, _)) = query.first_sent {
+            self.repeated += 1;
+            return Some((number, query));
+        }
+        let mut number = self.numbering.draw(now);
+        // A new sequence can run into an earlier one.
+        while self.ids.contains_key(&number) {
+            number = self.numbering.draw(now);
+        }
+        self.ids.insert(number, id);
+        query.first_sent = Some((number, now));
+        Some((number, query))
+    }
+
+    /// Records a response without a result, which leaves the query `Accepted` or `Refused`.
+    pub(super) fn on_status(&mut self, id: u32, state: State) {
+        self.pacer.on_response(id);
+        self.set_state(id, state);
+    }
+
+    /// Completes a query with its peer's result.
+    pub(super) fn on_result(&mut self, now: Instant, id: u32, outcome: Outcome) {
+        // A query that seemed to be refused gets its place in the window back.
+        self.set_state(id, State::Accepted);
+        self.update_queue(id, PeerQueue::on_result);
+        self.record_response_time(now, id);
+        self.complete(id, outcome);
+    }
+
+    fn record_response_time(&mut self, now: Instant, id: u32) {
+        if let Some((_, sent_at)) = self.pending.get(&id).and_then(|query| query.first_sent) {
+            self.update_queue(id, |queue| {
+                queue.on_response_time(now.duration_since(sent_at));
+            });
+        }
+    }
+
+    fn set_state(&mut self, id: u32, state: State) {
+        let Some(query) = self.pending.get_mut(&id) else {
+            return;
+        };
+        let (ticket, previous) = (query.ticket, replace(&mut query.state, state));
+        if state == State::Held {
+            self.held.insert(id);
+        } else {
+            self.held.remove(&id);
+        }
+        self.update_queue(id, |queue| {
+            queue.remove(ticket, previous);
+            queue.insert(ticket, state);
+        });
+    }
+
+    /// Changes the queue that a query belongs to, if any, and tells the pacer whether it is ready.
+    fn update_queue(&mut self, id: u32, change: impl FnOnce(&mut PeerQueue)) {
+        let query = self.pending.get(&id);
+        let Some(query) = query.filter(|query| !is_reserved(&query.name)) else {
+            return;
+        };
+        let addr = query.to.id.addr();
+        let queue = self.peers.entry(addr.clone());
+        let queue = queue.or_insert_with(PeerQueue::new);
+        change(queue);
+        match queue.is_ready() {
+            true => self.pacer.ready.insert(addr.clone()),
+            false => self.pacer.ready.remove(addr),
+        };
+        if queue.is_idle() {
+            self.peers.remove(addr);
+        }
+    }
+
+    fn schedule(&mut self, id: u32, due: Instant) {
+        if let Some(query) = self.pending.get_mut(&id) {
+            self.timers.remove(&(query.due, id));
+            query.due = due.min(query.ticket.deadline);
+            self.timers.insert((query.due, id));
+        }
+    }
+
+    /// Makes the queries to `addr` due now, so that they fail promptly if that peer has departed or
+    /// restarted. The waiting ones then get their turn, and fail too.
+    pub(crate) fn wake(&mut self, now: Instant, addr: &I::Addr) {
+        let queries = self.pending.values();
+        let due =
+            queries.filter(|query| query.to.id.addr() == addr && query.state != State::Waiting);
+        for id in Vec::from_iter(due.map(|query| query.ticket.id)) {
+            self.schedule(id, now);
+        }
+    }
+
+    pub(super) fn complete(&mut self, id: u32, outcome: Outcome) {
+        self.pacer.on_response(id);
+        if self.cancel(id) {
+            self.completed.push_back((id, outcome));
         }
     }
 
     pub(crate) fn fail_all(&mut self) {
-        while let Some((&number, _)) = self.pending.first_key_value() {
-            self.complete(number, Err(QueryError::Stopped));
+        while let Some((&id, _)) = self.pending.first_key_value() {
+            self.complete(id, Err(QueryError::Stopped));
         }
     }
 
     /// Removes a query without reporting a result. Returns whether it was still pending.
-    pub(crate) fn cancel(&mut self, number: u32) -> bool {
-        let Some(pending) = self.pending.remove(&number) else {
+    pub(crate) fn cancel(&mut self, id: u32) -> bool {
+        let Some(query) = self.pending.get(&id) else {
             return false;
         };
-        self.held.remove(&number);
-        self.timers.remove(&(pending.due, number));
-        self.busy
-            .remove(pending.to.id.addr(), (pending.half_time, number));
-        if pending.is_silent {
+        let (ticket, state) = (query.ticket, query.state);
+        if matches!(state, State::Sent | State::Resent) {
             self.numbering.on_silence();
         }
+        if let Some((number, _)) = query.first_sent {
+            self.ids.remove(&number);
+        }
+        self.timers.remove(&(query.due, id));
+        self.held.remove(&id);
+        self.update_queue(id, |queue| queue.remove(ticket, state));
+        self.pending.remove(&id);
         true
     }
 
@@ -304,7 +351,10 @@ impl<I: Identity> OutgoingQueries<I> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::iter::from_fn;
     use core::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+    type Queries = OutgoingQueries<SocketAddr>;
 
     const LOCAL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
     const PEER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 2);
@@ -313,66 +363,154 @@ mod tests {
         Instant::ZERO + Duration::from_millis(millis)
     }
 
-    fn add(queries: &mut OutgoingQueries<SocketAddr>, name: &str, seconds: u64) -> u32 {
+    fn add(queries: &mut Queries, name: &str, seconds: u64) -> u32 {
         let timeout = Duration::from_secs(seconds);
         let added = queries.add(at(0), &PEER, (name, &[]), timeout, &LOCAL);
         added.expect("room")
     }
 
-    /// Returns queries to a busy peer: two transmitted ones, of which the first is refused, and
-    /// 1,000 that wait with a shorter timeout.
-    fn busy() -> (OutgoingQueries<SocketAddr>, [u32; 2]) {
+    /// Transmits the queries that are due, and returns their IDs and numbers.
+    fn transmit(queries: &mut Queries, millis: u64) -> Vec<(u32, u32)> {
+        Vec::from_iter(from_fn(|| {
+            let id = queries.next_due(at(millis))?;
+            Some((id, queries.on_transmit(at(millis), id)?.0))
+        }))
+    }
+
+    /// Returns queries of which the peer has accepted 32.
+    fn full() -> Queries {
         let mut queries = OutgoingQueries::new(1, 1, at(0));
-        let sent = [(); 2].map(|()| add(&mut queries, "get", 600));
-        assert_eq!([(); 2].map(|()| queries.next_due(at(0))), sent.map(Some));
-        queries.get_mut(sent[0]).expect("pending").is_silent = false;
-        queries.on_response(sent[0], true);
+        for _ in 0..32 {
+            let id = add(&mut queries, "get", 600);
+            transmit(&mut queries, 0);
+            queries.on_status(id, State::Accepted);
+        }
+        queries
+    }
+
+    /// Adds to those three transmitted queries, of which the first is refused and the second
+    /// accepted, and 1,000 that wait with a shorter timeout.
+    fn busy() -> (Queries, [(u32, u32); 3]) {
+        let mut queries = full();
+        let ids = [(); 3].map(|()| add(&mut queries, "get", 600));
+        let sent = transmit(&mut queries, 0).try_into().expect("three");
+        queries.on_status(ids[0], State::Refused);
+        queries.on_status(ids[1], State::Accepted);
         for _ in 0..1_000 {
             add(&mut queries, "get", 60);
         }
+        assert_eq!(transmit(&mut queries, 0), []);
         (queries, sent)
+    }
+
+    /// Rule: ASK-3, ASK-10
+    #[test]
+    fn refused_query_goes_first_and_keeps_its_number() {
+        let (mut queries, [refused, accepted, silent]) = busy();
+        queries.numbering.restart(at(1), 7);
+        queries.cancel(accepted.0);
+        assert_eq!(transmit(&mut queries, 1), [refused]);
+        // Those that have waited get their numbers only now.
+        queries.cancel(silent.0);
+        let next = queries.numbering.draw(at(1)).wrapping_add(1);
+        assert_eq!(transmit(&mut queries, 1), [(silent.0 + 1, next)]);
     }
 
     /// Rule: ASK-10
     #[test]
-    fn query_without_any_response_is_retransmitted_while_others_wait() {
-        let (mut queries, [refused, silent]) = busy();
-        let mut sent = Vec::new();
-        for millis in (0..7_000).step_by(100) {
-            queries.release(at(millis), &PEER);
-            sent.extend(core::iter::from_fn(|| queries.next_due(at(millis))));
+    fn refused_query_is_not_overtaken_by_refused_ones_with_shorter_timeouts() {
+        let mut queries = OutgoingQueries::new(1, 1, at(0));
+        let [accepted, long, short] = [60, 600, 5].map(|seconds| add(&mut queries, "get", seconds));
+        transmit(&mut queries, 0);
+        queries.on_status(long, State::Refused);
+        queries.on_status(short, State::Refused);
+        queries.cancel(accepted);
+        assert_eq!(queries.next_due(at(1)), Some(long));
+    }
+
+    /// Rule: ASK-12
+    #[test]
+    fn query_without_any_response_is_retransmitted_and_does_not_block_the_others() {
+        let (mut queries, [_, accepted, silent]) = busy();
+        queries.cancel(accepted.0);
+        let mut silent_at = 0;
+        for millis in (0..20_000).step_by(10) {
+            for (id, _) in transmit(&mut queries, millis) {
+                match id == silent.0 {
+                    true => silent_at = millis,
+                    false => queries.on_result(at(millis), id, Ok(Vec::new())),
+                }
+            }
+            assert!(millis - silent_at <= 2_000);
         }
-        assert!(!sent.contains(&refused));
-        assert_eq!(sent.iter().filter(|sent| **sent == silent).count(), 3);
+        assert_eq!(queries.completed.len(), 1_033);
     }
 
     /// Rule: ASK-10
     #[test]
     fn only_refused_and_unsent_queries_time_out_as_busy() {
-        let (mut queries, [refused, silent]) = busy();
-        queries.release(at(0), &PEER);
-        let released = queries.next_due(at(0)).expect("a query");
-        queries.expedite(at(0), refused);
-        assert_eq!(queries.next_due(at(0)), Some(refused));
-        assert_eq!(queries.next_due(at(600_000)), None);
-        let outcomes = BTreeMap::from_iter(core::iter::from_fn(|| queries.pop()));
-        assert_eq!(outcomes.len(), 1_002);
-        for (number, outcome) in outcomes {
-            let is_silent = [silent, released].contains(&number);
-            let expected = [QueryError::Busy, QueryError::NoAnswer];
-            assert_eq!(outcome.as_ref(), Err(&expected[usize::from(is_silent)]));
-        }
+        let mut queries = full();
+        let [refused, resent, accepted, silent] = [(); 4].map(|()| add(&mut queries, "get", 60));
+        transmit(&mut queries, 0);
+        queries.on_status(accepted, State::Accepted);
+        queries.on_status(resent, State::Refused);
+        transmit(&mut queries, 250);
+        queries.on_status(refused, State::Refused);
+        let unsent = add(&mut queries, "get", 59);
+        assert_eq!(transmit(&mut queries, 250), []);
+        (0..32).for_each(|id| assert!(queries.cancel(id)));
+        assert_eq!(transmit(&mut queries, 60_000), []);
+        let expected = BTreeMap::from([
+            (refused, Err(QueryError::Busy)),
+            (resent, Err(QueryError::NoAnswer)),
+            (accepted, Err(QueryError::NoAnswer)),
+            (silent, Err(QueryError::NoAnswer)),
+            (unsent, Err(QueryError::Busy)),
+        ]);
+        assert_eq!(BTreeMap::from_iter(from_fn(|| queries.pop())), expected);
+        assert!(queries.peers.is_empty() && queries.ids.is_empty());
+        assert_eq!(queries.due(), Instant::MAX);
+    }
+
+    /// Rule: ASK-12
+    #[test]
+    fn window_full_of_lost_queries_does_not_block_the_others() {
+        let mut queries = OutgoingQueries::new(1, 1, at(0));
+        let lost = [(); 128].map(|()| add(&mut queries, "large", 60));
+        let other = add(&mut queries, "small", 60);
+        let sent = [0, 10, 20].map(|millis| transmit(&mut queries, millis));
+        assert_eq!(sent.concat().len(), lost.len());
+        assert!(
+            transmit(&mut queries, 250)
+                .iter()
+                .any(|sent| sent.0 == other)
+        );
     }
 
     /// Rule: ASK-2
     #[test]
     fn waiting_queries_end_at_once_when_their_peer_departs() {
         let (mut queries, _) = busy();
-        queries.release(at(0), &PEER);
         queries.wake(at(1), &PEER);
-        while let Some(number) = queries.next_due(at(1)) {
-            queries.complete(number, Err(QueryError::Down));
+        while let Some(id) = queries.next_due(at(1)) {
+            queries.complete(id, Err(QueryError::Down));
         }
-        assert_eq!(queries.completed.len(), 1_002);
+        assert_eq!(queries.completed.len(), 1_035);
+    }
+
+    /// Rule: ASK-10
+    #[test]
+    fn pings_go_first_and_reserved_names_get_every_other_turn() {
+        let mut queries = OutgoingQueries::new(1, 1, at(0));
+        for name in ["_status", "get"] {
+            for _ in 0..100 {
+                add(&mut queries, name, 60);
+            }
+        }
+        let ping = add(&mut queries, PING_QUERY, 60);
+        let sent = transmit(&mut queries, 0);
+        assert_eq!(sent[0].0, ping);
+        let reserved = sent.iter().filter(|(id, _)| *id < 100);
+        assert_eq!((reserved.count(), sent.len()), (31, 64));
     }
 }

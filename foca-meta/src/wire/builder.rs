@@ -129,7 +129,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
                 return self.write_item(want, datagrams, is_first, writer);
             }
             Message::Query { number, millis } => {
-                let pending = self.queries.outgoing.get(number)?;
+                let pending = self.queries.outgoing.by_number(number)?;
                 writer.whole(|writer| pending.to_wire(number, millis).write(writer))
             }
             Message::Response(number, reply) => {

@@ -3,8 +3,10 @@
 //! Every run also checks that no query is delivered twice, or gets the response to another.
 
 mod member;
+mod waiting;
 mod world;
 
+use std::ops::Range;
 use std::time::Duration;
 
 use foca_base::random::Random;
@@ -25,7 +27,8 @@ const MIB: isize = 1 << 20;
 const RATE_LIMIT: u64 = 256 * 1_024;
 
 /// Runs a plan for some periods of ten seconds after a first one, and checks each. Also checks that
-/// the memory of all members is bounded by the response cache's limit, and returns afterwards.
+/// the memory of all members is bounded by the response cache's limit, and returns afterwards,
+/// and that nothing is dropped.
 fn sustain(plan: Plan, periods: u32, check: impl Fn(&Period)) -> World {
     let mut world = World::new(plan);
     let ((), heap) = measure(|| {
@@ -42,7 +45,12 @@ fn sustain(plan: Plan, periods: u32, check: impl Fn(&Period)) -> World {
         heap.peak_bytes < 33 * MIB && heap.kept_bytes < 2 * MIB,
         "{heap:?}"
     );
+    world.assert_lossless();
     world
+}
+
+fn seeds() -> Range<u32> {
+    0..std::env::var("LOAD_SEEDS").map_or(8, |seeds| seeds.parse().expect("a number"))
 }
 
 fn at_least(rate: u64) -> impl Fn(&Period) {
@@ -119,6 +127,7 @@ fn no_query_fails_with_five_percent_loss() {
         let mut world = World::new(plan);
         at_least(980)(&world.run(25));
         assert_eq!(world.drain().failed(), 0);
+        world.assert_within_limits();
     }
 }
 
@@ -304,8 +313,7 @@ fn inject_fault(world: &mut World, random: &mut Random) -> bool {
 #[test]
 #[ignore = "long simulation, which the gate runs"]
 fn overload_is_contained_during_random_faults() {
-    let seeds = std::env::var("LOAD_SEEDS").map_or(8, |seeds| seeds.parse().expect("a number"));
-    for seed in 0..seeds {
+    for seed in seeds() {
         let mut random = Random::new(seed.into());
         let mut world = World::new(random_plan(seed, &mut random));
         println!("{:?}", world.plan);

@@ -10,7 +10,7 @@ use foca_core_support::{Id, Node, Policy, id_gen, millis};
 use foca_meta::{Meta, MetaSettings, QueryError, UserQuery};
 use foca_sim_network::Machine;
 
-/// All queries go to this member.
+/// Queries go to this member, unless the plan names others.
 pub(crate) const RESPONDER: u16 = 0;
 
 pub(crate) type Outcome = Result<Vec<u8>, QueryError>;
@@ -23,6 +23,8 @@ pub(crate) enum Load {
     Tasks(usize),
     /// This many queries a second, whatever becomes of them.
     Rate(u32),
+    /// This many queries at once, every second.
+    Bursts(u32),
 }
 
 /// How long the responder's application takes.
@@ -44,20 +46,39 @@ pub(crate) struct Report {
     pub(crate) events_received: u64,
 }
 
+impl Report {
+    fn record(&mut self, now: Instant, (serial, start): (u64, Instant), result: Outcome) {
+        self.slowest = self.slowest.max(now.duration_since(start));
+        match result {
+            Ok(bytes) => {
+                assert_eq!(bytes[..8], serial.to_le_bytes(), "another query's response");
+                self.answered += 1;
+            }
+            Err(_) => self.failed += 1,
+        }
+    }
+}
+
 pub(crate) struct Member {
     pub(crate) foca: Node,
     pub(crate) meta: Meta<Id>,
     pub(crate) load: Load,
+    /// The members to which the load goes in turn.
+    pub(crate) responders: &'static [u16],
     pub(crate) timeout: Duration,
     pub(crate) handler: Handler,
     pub(crate) response_bytes: usize,
     pub(crate) report: Report,
+    /// What has become of the queries of [`Member::send_batch`].
+    pub(crate) batch_report: Report,
     /// The result of a query that is not part of the load.
     pub(crate) other_result: Option<Outcome>,
     /// The payload of the next query. Its upper half is unique to this process.
     serial: u64,
     next_query: Instant,
+    /// The payload and start of each pending query of the load, and of the batches.
     pending: BTreeMap<u32, (u64, Instant)>,
+    batch: BTreeMap<u32, (u64, Instant)>,
     running: VecDeque<(Instant, UserQuery<Id>)>,
     /// A bit for each payload that has been delivered.
     delivered: BTreeMap<u64, u128>,
@@ -87,14 +108,17 @@ impl Member {
             meta: Meta::new(settings, seed.into(), now, &foca),
             foca,
             load: Load::None,
+            responders: &[RESPONDER],
             timeout: millis(10_000),
             handler: Handler::Serial(Duration::ZERO),
             response_bytes: 16,
             report: Report::default(),
+            batch_report: Report::default(),
             other_result: None,
             serial: u64::from(seed) << 32,
             next_query: now,
             pending: BTreeMap::new(),
+            batch: BTreeMap::new(),
             running: VecDeque::new(),
             delivered: BTreeMap::new(),
         }
@@ -111,18 +135,13 @@ impl Member {
             self.report.events_received += 1;
         }
         self.serve(now);
-        while let Some((number, result)) = self.meta.poll_response() {
-            let Some((serial, sent)) = self.pending.remove(&number) else {
+        while let Some((id, result)) = self.meta.poll_response() {
+            if let Some(query) = self.pending.remove(&id) {
+                self.report.record(now, query, result);
+            } else if let Some(query) = self.batch.remove(&id) {
+                self.batch_report.record(now, query, result);
+            } else {
                 assert_eq!(self.other_result.replace(result), None);
-                continue;
-            };
-            self.report.slowest = self.report.slowest.max(now.duration_since(sent));
-            match result {
-                Ok(bytes) => {
-                    assert_eq!(bytes[..8], serial.to_le_bytes(), "another query's response");
-                    self.report.answered += 1;
-                }
-                Err(_) => self.report.failed += 1,
             }
         }
         match self.load {
@@ -134,20 +153,42 @@ impl Member {
                     self.query(now);
                 }
             }
+            Load::Bursts(count) => {
+                while self.next_query <= now {
+                    self.next_query = self.next_query + millis(1_000);
+                    (0..count).for_each(|_| self.query(now));
+                }
+            }
         }
     }
 
     fn query(&mut self, now: Instant) {
-        self.serial += 1;
-        let request = ("get", &self.serial.to_le_bytes()[..]);
-        let to = id_gen(RESPONDER, 1);
-        match self
-            .meta
-            .query(now, &to, request, self.timeout, &mut self.foca)
-        {
-            Ok(number) => drop(self.pending.insert(number, (self.serial, now))),
+        let to = self.responders[self.serial as usize % self.responders.len()];
+        match self.send(now, to, self.timeout) {
+            Ok(id) => drop(self.pending.insert(id, (self.serial, now))),
             Err(_) => self.report.failed += 1,
         }
+    }
+
+    /// Sends `count` queries at once to the responder, beside the load.
+    pub(crate) fn send_batch(&mut self, now: Instant, count: u64, timeout: Duration) {
+        for _ in 0..count {
+            let id = self.send(now, RESPONDER, timeout).expect("room");
+            self.batch.insert(id, (self.serial, now));
+        }
+    }
+
+    pub(crate) fn cancel_all(&mut self) {
+        while let Some((id, _)) = self.pending.pop_first() {
+            self.meta.cancel_query(id);
+        }
+    }
+
+    fn send(&mut self, now: Instant, to: u16, timeout: Duration) -> Result<u32, QueryError> {
+        self.serial += 1;
+        let request = ("get", &self.serial.to_le_bytes()[..]);
+        self.meta
+            .query(now, &id_gen(to, 1), request, timeout, &mut self.foca)
     }
 
     fn serve(&mut self, now: Instant) {
@@ -204,7 +245,7 @@ impl Machine for Member {
         let deadlines = [
             self.foca.poll_timeout(),
             self.meta.poll_timeout(),
-            matches!(self.load, Load::Rate(_)).then_some(self.next_query),
+            matches!(self.load, Load::Rate(_) | Load::Bursts(_)).then_some(self.next_query),
             self.running.front().map(|(done, _)| *done),
         ];
         deadlines.into_iter().flatten().min()

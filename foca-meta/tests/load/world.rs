@@ -28,6 +28,8 @@ pub(crate) enum Flood {
 pub(crate) struct Plan {
     pub(crate) seed: u32,
     pub(crate) callers: Vec<Load>,
+    /// The members that each caller queries in turn.
+    pub(crate) responders: &'static [u16],
     pub(crate) timeout: Duration,
     pub(crate) handler: Handler,
     pub(crate) response_bytes: usize,
@@ -41,6 +43,7 @@ impl Plan {
         Self {
             seed: 1,
             callers: callers.into(),
+            responders: &[RESPONDER],
             timeout: seconds(10),
             handler: Handler::Serial(Duration::ZERO),
             response_bytes,
@@ -48,6 +51,17 @@ impl Plan {
             flood: Flood::None,
             link: Link::default(),
         }
+    }
+
+    /// Sets the round-trip time, which varies by up to 2 ms, and the loss in each direction.
+    pub(crate) fn with_link(mut self, round_trip_millis: u64, loss_percent: u32) -> Self {
+        let latency = millis(round_trip_millis) / 2 + Duration::from_micros(50);
+        self.link = Link {
+            latency: latency..=latency + (latency / 2).min(millis(1)),
+            loss_per_million: loss_percent * 10_000,
+            ..Link::default()
+        };
+        self
     }
 
     pub(crate) const fn without_rate_limit(mut self) -> Self {
@@ -83,6 +97,15 @@ impl Period {
 
     pub(crate) fn failed(&self) -> u64 {
         self.reports.iter().map(|report| report.failed).sum()
+    }
+
+    /// Returns the longest time that a caller's query took.
+    pub(crate) fn slowest(&self) -> Duration {
+        let callers = self.callers().iter();
+        callers
+            .map(|caller| caller.slowest)
+            .max()
+            .expect("a caller")
     }
 
     pub(crate) fn bystander(&self) -> &Report {
@@ -147,6 +170,9 @@ impl World {
         member.timeout = self.plan.timeout;
         member.handler = self.plan.handler;
         member.response_bytes = self.plan.response_bytes;
+        if n >= FIRST_CALLER {
+            member.responders = self.plan.responders;
+        }
         self.network.remove(&addr(n));
         self.network.insert(addr(n), member);
     }
@@ -197,6 +223,35 @@ impl World {
     pub(crate) fn stats(&self, n: u16) -> MetaStats {
         let member = self.network.machine(&addr(n));
         member.expect("a member").meta.stats()
+    }
+
+    /// Checks that no member has dropped anything since it started.
+    pub(crate) fn assert_lossless(&self) {
+        for stats in (0..self.ids.len() as u16).map(|n| self.stats(n)) {
+            let losses = [
+                stats.queries_stale,
+                stats.queries_rejected,
+                stats.query_windows_evicted,
+                stats.events_missed,
+                stats.values_refused,
+                stats.datagrams_malformed,
+            ];
+            assert!(losses.iter().all(|count| *count == 0), "{stats:?}");
+        }
+    }
+
+    /// Checks also that no counter has grown for which the runtime would log a warning (ASK-11).
+    pub(crate) fn assert_within_limits(&self) {
+        self.assert_lossless();
+        for stats in (0..self.ids.len() as u16).map(|n| self.stats(n)) {
+            let limits = [
+                stats.answers_limited,
+                stats.questions_refused - stats.queries_refused_in_bursts,
+                stats.queries_cache_full,
+                stats.events_rejected,
+            ];
+            assert!(limits.iter().all(|count| *count == 0), "{stats:?}");
+        }
     }
 
     /// Runs the load. The responder also replaces 4 kB of metadata every two seconds.

@@ -483,12 +483,20 @@ fn revert(network: &mut Hosts) {
     });
 }
 
-/// Sends a query from member 0 to member 1, and returns its number and result.
-fn round_trip(network: &mut Hosts, request: (&str, &[u8])) -> (u32, QueryResult) {
-    let number = query(network, (0, 1), request, seconds(2)).expect("query accepted");
+/// Sends a query from member 0 to member 1, and returns its result.
+fn round_trip(network: &mut Hosts, request: (&str, &[u8])) -> QueryResult {
+    let id = query(network, (0, 1), request, seconds(2)).expect("query accepted");
     network.run_for(seconds(3));
-    let (_, result) = response(network, 0, number).expect("query completed");
-    (number, result)
+    response(network, 0, id).expect("query completed").1
+}
+
+/// Returns the number on the wire of the first recorded query, which has this name. Clears the record.
+fn take_number(recorded: &RefCell<Vec<Vec<u8>>>, name: &str) -> u32 {
+    let datagram = recorded.take().remove(0);
+    let mut windows = datagram.windows(name.len());
+    let name_at = windows.position(|window| window == name.as_bytes());
+    let number = datagram[name_at.expect("the name") - 9..].first_chunk();
+    u32::from_be_bytes(*number.expect("four bytes"))
 }
 
 /// Rule: ASK-7
@@ -499,11 +507,14 @@ fn reused_number_never_gets_the_response_to_another_query() {
     for pause in [seconds(0), seconds(620)] {
         for request in requests {
             let mut network = members(3, 10, Link::default());
-            let old = query(&mut network, (0, 1), ("echo", b"old"), seconds(600));
+            let recorded = record(&mut network, b"echo");
+            query(&mut network, (0, 1), ("echo", b"old"), seconds(600)).expect("query accepted");
             network.run_for(seconds(1) + pause);
             revert(&mut network);
-            let (number, result) = round_trip(&mut network, request);
-            assert_eq!(Ok(number), old);
+            let old = take_number(&recorded, "echo");
+            let recorded = record(&mut network, request.0.as_bytes());
+            let result = round_trip(&mut network, request);
+            assert_eq!(take_number(&recorded, request.0), old);
             assert!(result.is_err(), "{request:?} after {pause:?}: {result:?}");
             assert_eq!(queries(&network, 1), 1);
         }
@@ -537,12 +548,12 @@ fn repeated_silence_starts_new_query_numbers() {
     let mut network = members(3, 12, Link::default());
     for _ in 0..10 {
         assert_eq!(
-            round_trip(&mut network, ("echo", b"old")).1,
+            round_trip(&mut network, ("echo", b"old")),
             Ok(b"old".into())
         );
     }
     revert(&mut network);
-    let results = [(); 4].map(|()| round_trip(&mut network, ("echo", b"new")).1.is_ok());
+    let results = [(); 4].map(|()| round_trip(&mut network, ("echo", b"new")).is_ok());
     assert_eq!(results, [false, false, true, true]);
 }
 
@@ -550,8 +561,12 @@ fn repeated_silence_starts_new_query_numbers() {
 #[test]
 fn slow_handler_keeps_query_numbers_and_lasting_silence_rarely_changes_them() {
     let mut network = members(3, 13, Link::default());
+    let recorded = record(&mut network, b"slow");
     let starts = |network: &mut Hosts| {
-        let numbers = [(); 30].map(|()| round_trip(network, ("slow", b"")).0);
+        let numbers = [(); 30].map(|()| {
+            assert!(round_trip(network, ("slow", b"")).is_err());
+            take_number(&recorded, "slow")
+        });
         let pairs = numbers.windows(2);
         pairs
             .filter(|pair| pair[1] != pair[0].wrapping_add(1))
@@ -573,7 +588,7 @@ fn new_query_numbers_keep_delivery_at_most_once() {
             let meta = host.meta.as_mut().expect("has metadata");
             meta.restart_query_numbers(now, 0);
         });
-        assert_eq!(round_trip(&mut network, ("echo", b"y")).1, Ok(b"y".into()));
+        assert_eq!(round_trip(&mut network, ("echo", b"y")), Ok(b"y".into()));
         if round == 3 {
             respond_to_all(&mut network, 1, "slow", 0);
         }
@@ -591,24 +606,31 @@ fn new_query_numbers_keep_delivery_at_most_once() {
 fn pings_and_queries_do_not_crowd_each_other_out() {
     let mut network = members(3, 15, Link::default());
     let ping = (PING_QUERY, &[][..]);
-    assert_eq!(
-        round_trip(&mut network, ping).1,
-        Err(QueryError::Unanswered)
-    );
+    assert_eq!(round_trip(&mut network, ping), Err(QueryError::Unanswered));
     for _ in 0..5_000 {
         query(&mut network, (0, 1), ping, seconds(60)).expect("query accepted");
     }
     network.run_for(seconds(5));
-    assert_eq!(round_trip(&mut network, ("echo", b"x")).1, Ok(b"x".into()));
+    assert_eq!(round_trip(&mut network, ("echo", b"x")), Ok(b"x".into()));
     for _ in 0..QUERIES_PER_MEMBER_MAX {
         query(&mut network, (0, 1), ("slow", b""), seconds(60)).expect("query accepted");
     }
-    assert_eq!(
-        round_trip(&mut network, ping).1,
-        Err(QueryError::Unanswered)
-    );
+    assert_eq!(round_trip(&mut network, ping), Err(QueryError::Unanswered));
     let own = query(&mut network, (0, 0), ping, seconds(1)).expect("query accepted");
     let (_, result) = response(&network, 0, own).expect("query completed");
+    assert_eq!(result, Err(QueryError::Unanswered));
+}
+
+/// Rule: ASK-6
+#[test]
+fn pings_have_room_beside_the_most_queries() {
+    let mut network = members(3, 18, Link::default());
+    let mut send = |to, name| query(&mut network, (0, to), (name, b""), seconds(60));
+    (0..OUTGOING_QUERIES_MAX).for_each(|_| assert!(send(1, "slow").is_ok()));
+    assert_eq!(send(2, "_status"), Err(QueryError::TooMany));
+    let ping = send(1, PING_QUERY).expect("query accepted");
+    network.run_for(millis(20));
+    let (_, result) = response(&network, 0, ping).expect("query completed");
     assert_eq!(result, Err(QueryError::Unanswered));
 }
 

@@ -24,6 +24,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// The query is delivered at most once, even if datagrams are duplicated. Name and payload
     /// together are limited to 1,024 bytes, the name to 64, and the response to 1,024.
     ///
+    /// Names that start with `_` are reserved for the agent. They bypass the limit of 32 queries
+    /// per peer, and overtake those that wait for it.
+    ///
     /// ```
     /// use std::time::Duration;
     ///
@@ -105,9 +108,11 @@ struct CancelOnDrop<'a, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
     fn drop(&mut self) {
-        let mut state = self.node.shared().lock();
-        if state.pending_queries.cancel(self.query_id) {
-            state.engine.node.cancel_query(self.query_id);
+        let shared = self.node.shared();
+        let was_pending = shared.lock().pending_queries.cancel(self.query_id);
+        if was_pending {
+            // This wakes the driver, because a waiting query may take the cancelled one's place.
+            shared.command(|state, _| state.engine.node.cancel_query(self.query_id));
         }
     }
 }

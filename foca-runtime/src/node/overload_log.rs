@@ -26,7 +26,8 @@ const LIMITS: [Limit; 7] = [
                   `answers_bytes_per_second`, and `bytes_per_second_max` if it is set",
     },
     Limit {
-        counter: |stats| stats.questions_refused,
+        // A burst only waits at its sender for a moment, and no handler could avoid that.
+        counter: |stats| stats.questions_refused - stats.queries_refused_in_bursts,
         warning: "incoming queries are refused, because 32 of one peer (QUERIES_PER_MEMBER_MAX) or its share of \
                   4,096 (INCOMING_QUERIES_MAX) await a response (questions_refused): respond faster, or send fewer at once",
     },

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
+use foca_runtime::limits::OUTGOING_QUERIES_MAX;
 use foca_runtime::{Config, Identity as _, MemberView};
 
 use crate::sim::{Member, Net};
@@ -447,6 +448,26 @@ fn minority_has_no_leader_with_a_quorum() {
     assert_eq!(elections[0].leader(), None);
     assert!(now_or_never(queries.next()).is_none(), "pings are hidden");
     assert!(elections[1].leadership().is_some());
+}
+
+/// Rule: ASK-6
+#[test]
+fn backlog_of_queries_neither_keeps_nor_costs_a_quorum() {
+    for (isolated, keeps_quorum) in [(0, false), (2, true)] {
+        let mut workers = Workers::start(3);
+        let elections = [0, 1, 2].map(|n| workers.members[n].handle.election(is_worker).quorum(2));
+        let _unread = workers.members[1].handle.queries();
+        let leader = workers.members[0].handle.clone();
+        let to = workers.members[1].handle.identity();
+        let send = |_| Box::pin(leader.query(&to, "get", b"", 600 * SECOND));
+        let mut backlog = Vec::from_iter((0..OUTGOING_QUERIES_MAX).map(send));
+        for query in &mut backlog {
+            assert!(now_or_never(query.as_mut()).is_none());
+        }
+        workers.set_isolated(isolated, true);
+        workers.run(5 * SECOND);
+        assert_eq!(elections[0].leadership().is_some(), keeps_quorum);
+    }
 }
 
 #[test]

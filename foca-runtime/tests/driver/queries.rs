@@ -138,9 +138,12 @@ fn stall_starts_new_query_numbers_once() {
     let mut node = Node::new(config, now).expect("a valid configuration");
     let mut previous = 0_u32;
     let mut is_next = |node: &mut Node<_, _>, now| {
-        let number = node
-            .query(now, &id, ("load", b""), SECOND)
+        node.query(now, &id, ("load", b""), SECOND)
             .expect("accepted");
+        // The number is private, and only its receiver can show it.
+        let query = format!("{:?}", node.poll_query().expect("the query"));
+        let (_, number) = query.rsplit_once("number: ").expect("the number");
+        let number: u32 = number.trim_end_matches(" }").parse().expect("a number");
         std::mem::replace(&mut previous, number).wrapping_add(1) == number
     };
     is_next(&mut node, now);
@@ -238,6 +241,36 @@ fn burst_causes_no_warning() {
     let counts = once(200).chain(repeat(1));
     let log = log_under_load(15 * SECOND, queries(counts, Some(b"small")));
     assert!(!log.contains("queries"), "{log}");
+}
+
+/// The first burst also finds out whether the peer supports queries.
+/// Rule: ASK-5, ASK-11
+#[test]
+fn repeated_bursts_to_an_instant_handler_cause_no_warning() {
+    let log = Log::begin();
+    let net = Net::new();
+    let (mut first, mut second) = net.pair();
+    let (caller, responder) = (first.handle.clone(), second.handle.clone());
+    let (mut incoming, to) = (responder.queries(), responder.identity());
+    let startup_log = log.text();
+    for _ in 0..15 {
+        let send = |_| Box::pin(caller.query(&to, "get", b"", 5 * SECOND));
+        let mut pending = Vec::from_iter((0..200).map(send));
+        while !pending.is_empty() {
+            net.run(&mut [&mut first, &mut second], SECOND / 1_000);
+            while let Some(Some(query)) = now_or_never(incoming.next()) {
+                assert_eq!(query.respond("small"), Ok(()));
+            }
+            pending.retain_mut(|query| {
+                let result = now_or_never(query.as_mut());
+                assert!(!matches!(result, Some(Err(_))), "{result:?}");
+                result.is_none()
+            });
+        }
+        net.run(&mut [&mut first, &mut second], SECOND);
+    }
+    assert!(responder.meta_stats().questions_refused > 15);
+    assert_eq!(log.text(), startup_log);
 }
 
 /// Rule: ASK-8

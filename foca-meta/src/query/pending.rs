@@ -1,0 +1,84 @@
+//! An outgoing query and its states.
+
+use alloc::boxed::Box;
+use core::time::Duration;
+
+use foca_core::Instant;
+
+use crate::outbox::Peer;
+use crate::wire::query::Query;
+
+/// The state of an outgoing query. Except while `Waiting`, a timer retransmits it.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum State {
+    /// It waits for its first turn.
+    Waiting,
+    /// It has had its turn, but the peer has yet to show whether it supports queries.
+    Held,
+    /// It has been transmitted, and the peer has not responded.
+    Sent,
+    /// It has been retransmitted, and the peer has still not responded.
+    Resent,
+    /// The peer has reported that it is handling the query.
+    Accepted,
+    /// The peer has refused the latest transmission, so the query waits for another turn.
+    Refused,
+    /// A busy peer has not responded to the retransmission either. It reports only some of its
+    /// refusals, so this query waits for another turn too.
+    Ignored,
+}
+
+/// Identifies a query. Tickets are ordered by deadline.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) struct Ticket {
+    pub(super) deadline: Instant,
+    pub(super) created_at: Instant,
+    /// The ID under which the application gets the result. Peers never see it.
+    pub(super) id: u32,
+}
+
+impl Ticket {
+    /// Returns a key that orders queries by age.
+    pub(super) const fn age(&self) -> (Instant, u32) {
+        (self.created_at, self.id)
+    }
+
+    pub(super) fn timeout(&self) -> Duration {
+        self.deadline.duration_since(self.created_at)
+    }
+}
+
+/// An outgoing query that has no result yet.
+pub(crate) struct PendingQuery<I> {
+    /// The query's destination, with the address validation token that it sent most recently.
+    pub(super) to: Peer<I>,
+    pub(super) name: Box<str>,
+    pub(super) payload: Box<[u8]>,
+    pub(super) ticket: Ticket,
+    pub(super) state: State,
+    /// The number under which the peer knows the query, and when it was first transmitted.
+    ///
+    /// An earlier number would age while the query waits, until the peer takes it for a duplicate.
+    /// It never changes, even after a refusal, because a delayed copy may still be handled.
+    pub(super) first_sent: Option<(u32, Instant)>,
+    /// Time of the next retransmission, or else the deadline.
+    pub(super) due: Instant,
+    /// The delay between the next transmission and the one after it.
+    pub(super) backoff: Duration,
+}
+
+impl<I> PendingQuery<I> {
+    pub(crate) fn to_wire(&self, number: u32, millis: u32) -> Query<'_> {
+        Query {
+            number,
+            millis,
+            name: &self.name,
+            payload: &self.payload,
+        }
+    }
+
+    /// Returns the milliseconds left until the query times out.
+    pub(super) fn millis(&self, now: Instant) -> u32 {
+        self.ticket.deadline.duration_since(now).as_millis() as u32
+    }
+}

@@ -1,0 +1,205 @@
+//! Queries that wait for a busy peer: none starves, and none is dropped.
+
+use foca_base::random::Random;
+use foca_core_support::{millis, seconds};
+
+use crate::member::Handler::Concurrent;
+use crate::member::Load::{Bursts, Rate, Tasks};
+use crate::member::{RESPONDER, Report};
+use crate::world::{BYSTANDER, FIRST_CALLER, Period, Plan, World};
+use crate::{at_least, sustain};
+
+/// Runs a plan until its last query has ended, and checks that none has failed or was dropped.
+fn complete(world: &mut World, duration_seconds: u64) -> Period {
+    let period = world.run(duration_seconds);
+    let rest = world.drain();
+    assert_eq!(period.failed() + rest.failed(), 0, "{period:?} {rest:?}");
+    world.assert_lossless();
+    period
+}
+
+/// Adds a batch to the first caller's load, and checks that all queries succeed. Returns the reports
+/// on the load and on the batch.
+fn complete_with_batch(plan: Plan, count: u64, timeout_seconds: u64) -> (Period, Report) {
+    let mut world = World::new(plan);
+    assert_eq!(world.run(3).failed(), 0);
+    world.with(FIRST_CALLER, |member, now| {
+        member.send_batch(now, count, seconds(timeout_seconds));
+    });
+    let period = complete(&mut world, timeout_seconds);
+    let batch = world.with(FIRST_CALLER, |member, _| member.batch_report.clone());
+    assert_eq!(batch.answered, count, "{batch:?}");
+    (period, batch)
+}
+
+/// Rule: ASK-10
+#[test]
+fn hundreds_of_tasks_wait_briefly_for_an_instant_handler() {
+    let period = complete(
+        &mut World::new(Plan::new(&[Tasks(200)], 16).with_link(0, 0)),
+        10,
+    );
+    at_least(9_000)(&period);
+    assert!(period.slowest() < millis(500), "{period:?}");
+}
+
+/// Rule: ASK-10
+#[test]
+#[ignore = "long simulation, which the gate runs"]
+fn hundreds_of_tasks_wait_briefly_for_a_minute() {
+    for (callers, periods) in [(&[Tasks(200)][..], 5), (&[Tasks(500); 2], 1)] {
+        sustain(Plan::new(callers, 16).with_link(0, 0), periods, |period| {
+            at_least(9_000)(period);
+            assert!(period.slowest() < seconds(1), "{period:?}");
+        });
+    }
+}
+
+/// In order, each query takes six of its ten seconds.
+/// Rule: ASK-10
+#[test]
+fn tasks_may_wait_for_most_of_their_timeout() {
+    let plan = Plan {
+        handler: Concurrent(millis(100)),
+        ..Plan::new(&[Tasks(2_000)], 16)
+    };
+    let period = complete(&mut World::new(plan), 20);
+    assert!(period.slowest() < seconds(7), "{period:?}");
+}
+
+/// Rule: ASK-12
+#[test]
+fn distant_slow_peer_is_kept_busy() {
+    for loss_percent in [0, 5] {
+        let plan = Plan {
+            handler: Concurrent(millis(100)),
+            ..Plan::new(&[Tasks(300)], 16).with_link(150, loss_percent)
+        };
+        at_least(200)(&complete(&mut World::new(plan), 20));
+    }
+}
+
+/// Rule: ASK-3, ASK-10
+#[test]
+fn batch_yields_to_steady_queries_and_is_not_dropped() {
+    for (round_trip, slowest) in [(0, millis(500)), (150, seconds(2))] {
+        let plan = Plan {
+            responders: &[RESPONDER, BYSTANDER],
+            timeout: seconds(5),
+            handler: Concurrent(millis(100)),
+            ..Plan::new(&[Rate(400)], 16).with_link(round_trip, 0)
+        };
+        let (period, batch) = complete_with_batch(plan, 3_000, 90);
+        assert!(period.slowest() < slowest, "{period:?}");
+        // The steady queries leave it 120 a second.
+        assert!(batch.slowest < seconds(35), "{batch:?}");
+    }
+}
+
+/// Rule: ASK-10
+#[test]
+fn tasks_with_short_timeouts_do_not_starve_a_batch() {
+    let plan = Plan {
+        timeout: seconds(5),
+        handler: Concurrent(millis(100)),
+        ..Plan::new(&[Tasks(100)], 16)
+    };
+    let (period, batch) = complete_with_batch(plan, 1_000, 60);
+    assert!(period.slowest() < seconds(1), "{period:?}");
+    assert!(batch.slowest < seconds(15), "{batch:?}");
+}
+
+/// Rule: ASK-11
+#[test]
+fn simultaneous_bursts_cause_no_warning() {
+    for responders in [&[RESPONDER][..], &[RESPONDER, BYSTANDER]] {
+        for (round_trip, slowest) in [(0, millis(300)), (150, seconds(1))] {
+            let plan = Plan {
+                responders,
+                ..Plan::new(&[Bursts(200); 8], 16).with_link(round_trip, 0)
+            };
+            let mut world = World::new(plan);
+            let period = complete(&mut world, 8);
+            period.assert_contained();
+            assert!(period.slowest() < slowest, "{period:?}");
+            world.assert_within_limits();
+        }
+    }
+}
+
+/// Rule: ASK-10
+#[test]
+fn twice_the_capacity_does_not_lower_the_rate() {
+    for (round_trip, loss_percent) in [(0, 0), (150, 0), (0, 5), (150, 5)] {
+        let slow = Plan {
+            handler: Concurrent(millis(100)),
+            ..Plan::new(&[Rate(640)], 16)
+        };
+        for (mut plan, rate) in [(Plan::new(&[Rate(500)], 1_000), 210), (slow, 240)] {
+            plan.timeout = seconds(2);
+            let mut world = World::new(plan.with_link(round_trip, loss_percent));
+            world.run(5);
+            let period = world.run(10);
+            assert!(period.rate() >= rate, "{:?} {period:?}", world.plan);
+        }
+    }
+}
+
+/// Rule: ASK-10
+#[test]
+fn overloaded_peer_that_needs_most_of_the_timeout_gets_the_newest_queries() {
+    let mut world = World::new(Plan {
+        timeout: seconds(2),
+        handler: Concurrent(millis(1_500)),
+        ..Plan::new(&[Rate(43)], 16)
+    });
+    world.run(10);
+    let period = world.run(15);
+    assert!(period.rate() >= 10, "{period:?}");
+}
+
+/// The peer is still handling the cancelled queries, and refuses all that follow.
+/// Rule: ASK-12
+#[test]
+fn rate_recovers_after_the_peer_has_refused_everything() {
+    let mut world = World::new(Plan {
+        timeout: seconds(30),
+        handler: Concurrent(seconds(1)),
+        ..Plan::new(&[Tasks(100)], 16)
+    });
+    world.run(5);
+    world.with(FIRST_CALLER, |member, _| member.cancel_all());
+    world.run(5);
+    at_least(30)(&complete(&mut world, 10));
+}
+
+/// `LOAD_SEEDS=100` runs more worlds.
+/// Rule: ASK-3, ASK-10
+#[test]
+#[ignore = "long simulation, which the gate runs"]
+fn no_query_fails_while_its_peer_has_the_capacity() {
+    for seed in crate::seeds() {
+        let mut random = Random::new(seed.into());
+        let (handler_millis, round_trip) = (20 + random.below(400), random.below(2) * 150);
+        // Less than a responder handles in a second for one caller.
+        let capacity = 32_000 / (handler_millis + round_trip);
+        let load = match random.below(3) {
+            0 => Rate(1 + random.below(capacity)),
+            1 => Bursts(random.below(capacity)),
+            _ => Tasks(random.below(2 * capacity) as usize),
+        };
+        let mut plan = Plan {
+            seed,
+            responders: &[RESPONDER, BYSTANDER],
+            timeout: seconds(20),
+            handler: Concurrent(millis(handler_millis.into())),
+            ..Plan::new(&[load; 2], 16).with_link(round_trip.into(), random.below(3))
+        };
+        plan.link.duplicate_per_million = random.below(50_000);
+        plan.link.reordered_per_million = random.below(10_000);
+        plan.link.reordered_by = random.within(seconds(2));
+        let count = random.below(10_000.min(15 * capacity));
+        println!("{count} beside {plan:?}");
+        complete_with_batch(plan, count.into(), 90);
+    }
+}
