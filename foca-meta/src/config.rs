@@ -10,12 +10,13 @@ pub const VALUE_BYTES_MAX: usize = u16::MAX as usize;
 pub const EVENT_BYTES_MAX: usize = 1_024;
 
 /// The number of recent events that a node keeps for relaying and deduplication. The oldest is
-/// evicted first.
+/// evicted first, but only once it has had a few seconds to spread.
 pub const EVENTS_MAX: usize = 512;
 
-/// Maximum number of user events that a node has sent but not yet finished gossiping.
+/// Maximum number of user events that a node accepts within 2.5 gossip intervals, and that can
+/// wait for their turn to be gossiped.
 ///
-/// While the cluster sends more than about 50 events a second, its senders share 128 equally.
+/// While the cluster sends more than about 100 events a second, only four can wait.
 pub const EVENTS_PENDING_MAX: usize = 64;
 
 /// Maximum size of a query's name and payload together, in bytes. A query must also fit into one

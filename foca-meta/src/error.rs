@@ -21,8 +21,8 @@ foca_core::errors! {
         /// The event exceeds [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX) or does not fit into a
         /// datagram.
         TooLong => "an event is limited to 1,024 bytes and must fit into one datagram",
-        /// The node is still gossiping [`EVENTS_PENDING_MAX`](crate::EVENTS_PENDING_MAX) of its
-        /// earlier events, or its share of them in a busy cluster.
+        /// The node has just accepted [`EVENTS_PENDING_MAX`](crate::EVENTS_PENDING_MAX) events, or
+        /// too many are waiting for its share of a busy cluster.
         TooMany => "too many pending events (limit 64, or less in a busy cluster); retry later",
         /// The node is leaving, has left, or was permanently declared down.
         Stopped => "node has left the cluster or stopped",

@@ -29,8 +29,8 @@ foca_core::counters! {
         pub answers_limited: u64,
         /// User events received or sent by this node.
         pub events_learnt: u64,
-        /// User events lost because 512 later events arrived first, or arrived before the
-        /// application read them.
+        /// User events lost because they were offered after a later event had been evicted, or
+        /// because 512 more arrived before the application read them. Each counts once.
         pub events_missed: u64,
         /// User events delivered out of order because they were delayed for longer than
         /// `events_wait`.

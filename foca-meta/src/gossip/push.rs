@@ -16,13 +16,14 @@ use foca_base::random::Random;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
 use crate::outbox::{Message, Outbox, Peer};
-use crate::store::key::Key;
+use crate::store::key::{Key, is_event};
 use crate::store::{GOSSIP_ROUNDS, Store};
 
 /// Peers contacted per gossip round.
 const FANOUT: usize = 3;
 
-/// Maximum number of metadata values and events announced per gossip round.
+/// Maximum number of metadata values announced per gossip round. Events have a limit of the same
+/// size, so that neither waits for the other.
 const ITEMS_PER_ROUND: usize = 100;
 
 /// After a round with this many items, gossip has probably missed some member with one of them.
@@ -65,6 +66,21 @@ impl Gossip {
     /// Follows the interval of membership gossip, which depends on the size of the cluster.
     pub(crate) fn set_interval(&mut self, interval: Option<Duration>) {
         self.interval = interval.unwrap_or(INTERVAL_DEFAULT);
+    }
+
+    /// Returns how long an item is gossiped at most, if every round has room for it.
+    pub(crate) fn duration(&self) -> Duration {
+        self.interval.saturating_mul(GOSSIP_ROUNDS.into())
+    }
+
+    /// Returns how long an item is gossiped on average, if every round has room for it.
+    pub(crate) fn average_duration(&self) -> Duration {
+        self.duration() - self.interval / 2
+    }
+
+    /// Returns the number of rounds within which every queued item is announced once.
+    pub(crate) fn rounds_per_pass(&self) -> u32 {
+        self.len().div_ceil(ITEMS_PER_ROUND).max(1) as u32
     }
 
     pub(super) fn enqueue<I>(&mut self, now: Instant, key: Key, store: &Store<I>) {
@@ -124,6 +140,25 @@ impl Gossip {
         targets
     }
 
+    /// Removes the items of the next round from the queue.
+    fn take_round(&mut self) -> Vec<Key> {
+        let (mut values, mut events) = (0, 0);
+        let mut keys = Vec::new();
+        self.queue.retain(|key| {
+            let count = if is_event(*key) {
+                &mut events
+            } else {
+                &mut values
+            };
+            *count += 1;
+            if *count <= ITEMS_PER_ROUND {
+                keys.push(*key);
+            }
+            *count > ITEMS_PER_ROUND
+        });
+        keys
+    }
+
     /// Announces the queued items to `targets`, and schedules the next round. Returns whether this
     /// round ends a burst of items.
     pub(super) fn run_round<I: Identity>(
@@ -134,7 +169,7 @@ impl Gossip {
         random: &mut Random,
         outbox: &mut Outbox<I>,
     ) -> bool {
-        let mut keys = Vec::from_iter(self.queue.drain(..self.len().min(ITEMS_PER_ROUND)));
+        let mut keys = self.take_round();
         let mut new_keys = Vec::new();
         keys.retain(|key| {
             let Some(item) = store.get_mut(*key).filter(|item| item.rounds_left > 0) else {

@@ -135,9 +135,10 @@ impl<I: Identity> Meta<I> {
         if bytes.len() > EVENT_BYTES_MAX || !fits(bytes.len(), &[foca.identity(); 3], foca) {
             return Err(EventError::TooLong);
         }
-        self.events.add(now, bytes, &mut self.replica)?;
+        self.events
+            .add(now, bytes, &mut self.replica, foca.status())?;
         self.events.publish(now, &mut self.replica, foca);
-        if self.events.has_draft() {
+        if self.events.needs_clock() {
             // Anti-entropy fetches a peer's Lamport clock.
             self.replica.anti_entropy.expedite(now);
         }
@@ -299,7 +300,8 @@ impl<I: Identity> Meta<I> {
         }
         self.refresh(now, foca);
         self.values.publish(now, &mut self.replica);
-        self.events.publish(now, &mut self.replica, foca);
+        // The send window would hold events back for longer than a leave may take.
+        self.events.publish_all(now, &mut self.replica, foca);
         let period = foca.config().probe_period;
         self.flush.start(now, deadline, period, &mut self.replica);
         self.values.is_frozen = true;

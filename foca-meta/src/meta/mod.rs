@@ -71,7 +71,7 @@ impl<I: Identity> Meta<I> {
         let mut meta = Self {
             replica: Replica::new(foca.identity(), store, seed, foca.codec()),
             values: Values::new(settings.spread_bytes_per_second),
-            events: UserEvents::new(now, settings.events_wait),
+            events: UserEvents::new(now, &settings),
             queries: Queries::new(seed, foca.identity().generation(), now),
             flush: Flush::new(false),
             outbox: Outbox::new(),
@@ -212,14 +212,16 @@ impl<I: Identity> Meta<I> {
             Entry::News(version) | Entry::Have(version) => {
                 self.flush
                     .on_version(now, &from.id, version, replica, events);
-                let is_wanted = !is_event(version.key) || events.log.is_wanted(version.version);
+                if is_event(version.key) && !events.log.admit(version.version, version.key) {
+                    return;
+                }
                 let is_gossip = matches!(entry, Entry::News(_));
                 let is_outdated = if version.key == replica.local_key {
                     self.values.supersede(now, version, replica);
                     let ours = replica.local_value();
                     ours.is_some_and(|item| item.version > version.version)
                 } else {
-                    is_wanted && replica.on_version(from, version, is_gossip)
+                    replica.on_version(from, version, is_gossip)
                 };
                 // Gossip about a newer version is probably under way.
                 if is_outdated && !is_gossip {
@@ -265,10 +267,12 @@ impl<I: Identity> Meta<I> {
         self.values.publish_due(now, replica);
         self.events.publish(now, replica, foca);
         self.events.log.handle_timeout(now);
-        replica.handle_timeout(now, self.events.unpublished() > 0, outbox, foca);
+        replica.handle_timeout(now, self.events.needs_clock(), outbox, foca);
+        self.events.evict(now, replica);
         if self.flush.due() <= now {
             // Hold back new metadata, or a constantly changing value would never finish flushing.
             self.values.is_frozen = true;
+            self.events.settle_old(replica);
             self.flush.step(now, replica, &self.events, outbox, foca);
         }
         let probe_interval = foca.config().probe_rtt / 2;
@@ -284,7 +288,7 @@ impl<I: Identity> Meta<I> {
         let next = [
             self.replica.due(),
             self.values.due(),
-            self.events.log.due(),
+            self.events.due(),
             self.queries.outgoing.due(),
             self.queries.incoming.due(),
             self.flush.due(),
@@ -403,7 +407,7 @@ impl<I: Identity> Meta<I> {
         stats.patches_evicted = self.replica.patches.evicted();
         stats.answers_limited += self.outbox.dropped + self.queries.incoming.limited;
         stats.events_late = self.events.log.late;
-        stats.events_missed += self.events.log.unread;
+        stats.events_missed = self.events.log.missed;
         stats.questions_repeated = self.queries.outgoing.repeated;
         stats.questions_refused = self.queries.incoming.slow + self.queries.incoming.bursts;
         stats.queries_refused_in_bursts = self.queries.incoming.bursts;

@@ -13,6 +13,10 @@ use crate::store::key::Key;
 /// synchronized with the cluster. This limits the damage from a faulty peer.
 const JUMP_MAX: i64 = 1 << 20;
 
+/// Maximum number of stored events, including those beyond the latest [`EVENTS_MAX`] that are still
+/// spreading. It has room for all pending events of 100 members.
+const RETAINED_MAX: usize = 8_192;
+
 /// A Lamport time, extended to 64 bits.
 ///
 /// Datagrams carry the low 32 bits, which are compared with wrapping arithmetic. Wrapping means
@@ -53,6 +57,12 @@ pub(crate) struct EventLog<I> {
     /// The newest event evicted from the deduplication set. Events up to this one in Lamport order
     /// are rejected as too old.
     last_evicted: OrderKey,
+    /// The latest events that were evicted or rejected. A lagging peer still offers them, which is
+    /// no further loss.
+    too_old: BTreeSet<OrderKey>,
+    /// Events up to this one may have been delivered and forgotten, or may predate this node's
+    /// start. They do not count as missed.
+    last_uncounted: OrderKey,
     /// How long events are held back.
     wait: Duration,
     /// Events held back so that earlier ones can overtake them, with their delivery deadlines.
@@ -60,8 +70,8 @@ pub(crate) struct EventLog<I> {
     delivered: OrderKey,
     pub(crate) late: u64,
     ready: VecDeque<UserEvent<I>>,
-    /// The number of events dropped because the application did not read them in time.
-    pub(crate) unread: u64,
+    /// The number of events that came too late, or that the application did not read in time.
+    pub(crate) missed: u64,
 }
 
 impl<I> EventLog<I> {
@@ -72,12 +82,14 @@ impl<I> EventLog<I> {
             jump: JUMP_MAX,
             known: BTreeSet::new(),
             last_evicted: (0, 0),
+            too_old: BTreeSet::new(),
+            last_uncounted: (0, 0),
             wait,
             held_back: BTreeMap::new(),
             delivered: (0, 0),
             late: 0,
             ready: VecDeque::new(),
-            unread: 0,
+            missed: 0,
         }
     }
 
@@ -120,28 +132,59 @@ impl<I> EventLog<I> {
         self.clock += 1;
     }
 
-    /// Returns whether an event with this Lamport time is recent enough to be accepted.
-    pub(crate) const fn is_wanted(&self, time: u32) -> bool {
-        self.time(time) >= self.last_evicted.0
+    /// Returns whether an event that a peer offers is recent enough to be accepted. If not, and the
+    /// event is new to this node, counts it as missed.
+    pub(crate) fn admit(&mut self, time: u32, key: Key) -> bool {
+        let order = (self.time(time), key);
+        if order > self.last_evicted {
+            return true;
+        }
+        if order > self.last_uncounted && !self.too_old.contains(&order) {
+            self.missed += 1;
+            self.mark_too_old(order);
+        }
+        false
     }
 
-    /// Records an event for deduplication. If the set is full, passes the oldest event's key to
-    /// `evict`. Returns `false` if the new event is too old to record.
-    pub(crate) fn remember(&mut self, time: u32, key: Key, evict: impl FnOnce(Key)) -> bool {
-        let order = (self.time(time), key);
-        if order <= self.last_evicted {
-            return false;
+    /// Records that an event was sent before this node started.
+    pub(crate) fn on_before_start(&mut self, time: u32, key: Key) {
+        self.last_uncounted = self.last_uncounted.max((self.time(time), key));
+    }
+
+    fn mark_too_old(&mut self, order: OrderKey) {
+        self.too_old.insert(order);
+        if self.too_old.len() > EVENTS_MAX {
+            let forgotten = self.too_old.pop_first().unwrap_or_default();
+            self.last_uncounted = self.last_uncounted.max(forgotten);
         }
+    }
+
+    /// Records an event for deduplication.
+    pub(crate) fn remember(&mut self, time: u32, key: Key) {
+        let order = (self.time(time), key);
         self.clock = self.clock.max(order.0);
         self.known.insert(order);
-        if self.known.len() > EVENTS_MAX {
-            self.last_evicted = self.known.pop_first().unwrap_or_default();
-            evict(self.last_evicted.1);
-        }
-        order != self.last_evicted
     }
 
-    pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
+    /// Evicts the oldest event and returns its key, if it is not among the latest [`EVENTS_MAX`].
+    /// One that `is_spreading` stays, unless there are more than [`RETAINED_MAX`].
+    pub(crate) fn evict(&mut self, is_spreading: impl FnOnce(Key) -> bool) -> Option<Key> {
+        let (_, key) = *self.known.first()?;
+        let len = self.known.len();
+        if len <= EVENTS_MAX || len <= RETAINED_MAX && is_spreading(key) {
+            return None;
+        }
+        self.last_evicted = self.known.pop_first()?;
+        self.mark_too_old(self.last_evicted);
+        Some(key)
+    }
+
+    /// Returns whether events are retained beyond the latest [`EVENTS_MAX`].
+    pub(crate) fn is_overfull(&self) -> bool {
+        self.known.len() > EVENTS_MAX
+    }
+
+    pub(crate) fn keys(&self) -> impl DoubleEndedIterator<Item = Key> {
         self.known.iter().map(|(_, key)| *key)
     }
 
@@ -178,7 +221,7 @@ impl<I> EventLog<I> {
             self.ready.push_back(event);
             if self.ready.len() > EVENTS_MAX {
                 self.ready.pop_front();
-                self.unread += 1;
+                self.missed += 1;
             }
         }
     }
@@ -203,6 +246,11 @@ impl Age {
             millis,
             measured_at,
         }
+    }
+
+    /// Returns how long this node has held the event.
+    pub(crate) fn held(self, now: Instant) -> Duration {
+        now.duration_since(self.measured_at)
     }
 
     /// Returns the event's age at `now`, in milliseconds.
@@ -251,6 +299,38 @@ mod tests {
         }
     }
 
+    /// Rule: EVENT-2
+    #[test]
+    fn only_certain_losses_are_counted() {
+        let mut events = EventLog::<u8>::new(Duration::ZERO);
+        let receive = |events: &mut EventLog<u8>, times: core::ops::Range<u32>| {
+            for time in times {
+                events.remember(time, 0);
+                events.evict(|_| false);
+            }
+        };
+        events.on_before_start(10, 0);
+        receive(&mut events, 20..600);
+        // From before the start, delivered, and twice the same lost event.
+        for (time, missed) in [(9, 0), (20, 0), (15, 1), (15, 1)] {
+            assert!(!events.admit(time, 0));
+            assert_eq!(events.missed, missed, "{time}");
+        }
+        receive(&mut events, 600..2_000);
+        assert!(!events.admit(20, 0));
+        assert_eq!(events.missed, 1, "delivered and forgotten");
+    }
+
+    /// Rule: EVENT-2
+    #[test]
+    fn spreading_events_are_retained_within_a_limit() {
+        let mut events = EventLog::<u8>::new(Duration::ZERO);
+        for time in 0..10_000 {
+            events.remember(time, 0);
+            assert_eq!(events.evict(|_| true).is_some(), time >= 8_192);
+        }
+    }
+
     /// Rule: EVENT-1
     #[test]
     fn lamport_time_wraps() {
@@ -259,8 +339,9 @@ mod tests {
         let mut last_evicted = Vec::new();
         for number in 0..600_u64 {
             let time = events.clock().wrapping_add(1);
-            let is_new = events.remember(time, 1_000 - number, |key| last_evicted.push(key));
-            assert!(is_new && events.is_wanted(time), "{number}");
+            events.remember(time, 1_000 - number);
+            last_evicted.extend(events.evict(|_| false));
+            assert!(events.admit(time, 1_000 - number), "{number}");
         }
         assert!(last_evicted.into_iter().eq((913..=1_000).rev()));
         assert_eq!(events.clock(), 299);

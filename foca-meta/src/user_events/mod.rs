@@ -1,44 +1,49 @@
 //! User events: publication of this node's, and receipt of its peers'.
 //!
-//! A peer remembers the 512 latest events by Lamport time and drops any that is older. No event is
-//! therefore published until the local clock is synchronized with the cluster.
+//! A peer drops an event that is older, by Lamport time, than one that it has evicted. No event is
+//! therefore published until the local clock is synchronized with the cluster, and events are
+//! published no faster than they spread (`window`).
 
 pub(crate) mod log;
+mod window;
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
-use crate::config::{EVENTS_MAX, EVENTS_PENDING_MAX};
+use crate::config::{EVENTS_MAX, EVENTS_PENDING_MAX, MetaSettings};
 use crate::error::EventError;
 use crate::gossip::Replica;
+use crate::store::Store;
 use crate::store::key::Key;
 use crate::user_events::log::{Age, EventLog, UserEvent};
+use crate::user_events::window::Window;
 use crate::wire::entry::WireEvent;
 
-/// Events that the application submits before any peer is known are gossiped once the node has
-/// joined. This is the maximum number of such events. The newest are chosen, and anti-entropy
-/// spreads the rest. The limit leaves room for new events.
-const BACKLOG_GOSSIPED_MAX: usize = EVENTS_PENDING_MAX / 2;
+/// Age up to which an event may still be spreading, if the gossip queue fits into one round.
+const SPREAD_MILLIS: u32 = 5_000;
 
-/// The cluster is busy while it sends [`EVENTS_MAX`] events within this many milliseconds.
-const BUSY_MILLIS: u32 = 10_000;
+/// Maximum interval between anti-entropy rounds while more than [`EVENTS_MAX`] events are
+/// spreading, so that a member that gossip has missed gets them before they are evicted.
+const REPAIR_INTERVAL: Duration = Duration::from_millis(SPREAD_MILLIS as u64 / 3);
 
-/// Maximum number of pending events of all senders in a busy cluster. With more, events would be
-/// evicted before they have spread, and their senders would replace them ever faster.
-const SHARED_PENDING_MAX: usize = EVENTS_MAX / 4;
+/// Maximum number of waiting local events while more than [`EVENTS_MAX`] are spreading. In a lasting
+/// overload, a longer queue would only delay every event, and a graceful leave.
+const BUSY_DRAFTS_MAX: usize = 4;
 
 pub(crate) struct UserEvents<I> {
     pub(crate) log: EventLog<I>,
-    /// Local events that cannot be sent until the Lamport clock is synchronized with the cluster.
+    /// When the latest local events were accepted, oldest first.
+    accepted: VecDeque<Instant>,
+    /// Local events that wait for a peer's Lamport clock, or for room in the send window.
     drafts: VecDeque<Arc<[u8]>>,
     /// Events that the application sent before any peer was known, with their ages. They have been
     /// delivered locally. Peers receive them with a new Lamport time once the clock is synchronized
     /// with the cluster.
     backlog: VecDeque<(Age, Arc<[u8]>)>,
+    window: Window,
     started: Instant,
     /// Total time that the host was suspended. The caller's clock skips this time, but it counts
     /// towards the age of events.
@@ -46,11 +51,13 @@ pub(crate) struct UserEvents<I> {
 }
 
 impl<I: Identity> UserEvents<I> {
-    pub(crate) const fn new(now: Instant, wait: Duration) -> Self {
+    pub(crate) fn new(now: Instant, settings: &MetaSettings) -> Self {
         Self {
-            log: EventLog::new(wait),
+            log: EventLog::new(settings.events_wait),
+            accepted: VecDeque::new(),
             drafts: VecDeque::new(),
             backlog: VecDeque::new(),
+            window: Window::new(settings.answers_bytes_per_second),
             started: now,
             suspended: Duration::ZERO,
         }
@@ -62,8 +69,8 @@ impl<I: Identity> UserEvents<I> {
     }
 
     /// Returns whether a local event is waiting for a peer's Lamport clock.
-    pub(crate) fn has_draft(&self) -> bool {
-        !self.drafts.is_empty()
+    pub(crate) fn needs_clock(&self) -> bool {
+        !self.log.is_synced && self.unpublished() > 0
     }
 
     /// Queues a local event for [`publish`](Self::publish).
@@ -72,68 +79,140 @@ impl<I: Identity> UserEvents<I> {
         now: Instant,
         bytes: &[u8],
         replica: &mut Replica<I>,
+        status: Status,
     ) -> Result<(), EventError> {
-        let events = self.log.keys().filter_map(|key| replica.store.get(key));
-        let pending = events.filter(|item| item.rounds_left > 0 && item.owner == replica.local_id);
-        if pending.count() + self.drafts.len() >= self.pending_max(now, replica) {
-            replica.stats.events_rejected += 1;
-            return Err(EventError::TooMany);
+        if !replica.anti_entropy.is_alone(status) {
+            let period = replica.gossip.average_duration();
+            self.accepted.retain(|accepted| now < *accepted + period);
+            let drafts_max = match self.log.is_overfull() {
+                true => BUSY_DRAFTS_MAX,
+                false => EVENTS_PENDING_MAX,
+            };
+            if self.accepted.len() >= EVENTS_PENDING_MAX || self.drafts.len() >= drafts_max {
+                replica.stats.events_rejected += 1;
+                return Err(EventError::TooMany);
+            }
+            self.accepted.push_back(now);
         }
         self.drafts.push_back(bytes.into());
         Ok(())
     }
 
-    /// Returns how many events this node may have pending. In a busy cluster, senders get equal parts.
-    fn pending_max(&self, now: Instant, replica: &Replica<I>) -> usize {
-        let is_recent = |age: Age| age.millis_at(now + self.suspended) < BUSY_MILLIS;
-        let events = self.log.keys().filter_map(|key| replica.store.get(key));
-        let recent = events.take_while(|event| event.age.is_some_and(is_recent));
-        let senders = Vec::from_iter(recent.map(|event| event.owner.addr()));
-        if senders.len() < EVENTS_MAX {
-            return EVENTS_PENDING_MAX;
-        }
-        (SHARED_PENDING_MAX / BTreeSet::from_iter(senders).len()).clamp(1, EVENTS_PENDING_MAX)
-    }
-
-    /// Gossips this node's pending events once its Lamport clock is synchronized. Without peers,
-    /// delivers them to the application now and gossips them after joining.
+    /// Publishes as many local events as the send window has room for.
     pub(crate) fn publish<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         replica: &mut Replica<I>,
         foca: &Foca<I, C, B>,
     ) {
-        let is_alone = replica.anti_entropy.is_alone(foca.status());
+        if !self.log.is_synced || replica.anti_entropy.is_alone(foca.status()) {
+            return self.publish_all(now, replica, foca);
+        }
+        self.window.next_check.take_if(|check| *check <= now);
+        if self.unpublished() == 0 || self.window.next_check.is_some() {
+            return;
+        }
         let since = now + self.suspended;
-        loop {
-            while self.log.is_synced
-                && let Some((age, bytes)) = self.backlog.pop_front()
-            {
-                let (key, event) = self.next_event(bytes, replica, foca.codec());
-                self.log
-                    .remember(event.time, key, |old| replica.remove(old));
-                let mut item = replica.store.item(key, event.from, event.time, event.bytes);
-                item.age = Some(Age::new(age.millis_at(since), since));
-                if is_alone || self.backlog.len() >= BACKLOG_GOSSIPED_MAX {
-                    item.rounds_left = 0;
-                }
-                replica.publish(now, key, item);
+        for _ in 0..self.window.room(since, self.log.keys(), replica, foca) {
+            self.publish_next(now, replica, foca);
+        }
+        if self.unpublished() > 0 {
+            self.window.wait(now, replica);
+        }
+    }
+
+    /// Publishes all local events, if the Lamport clock is synchronized. If not, and there are no
+    /// peers, delivers them to the application now and keeps them for later.
+    pub(crate) fn publish_all<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        replica: &mut Replica<I>,
+        foca: &Foca<I, C, B>,
+    ) {
+        self.window.next_check = None;
+        if self.log.is_synced {
+            for _ in 0..self.unpublished() {
+                self.publish_next(now, replica, foca);
             }
-            let may_deliver = self.log.is_synced || is_alone;
-            let Some(bytes) = may_deliver.then(|| self.drafts.pop_front()).flatten() else {
-                return;
-            };
-            let (key, event) = self.next_event(Arc::clone(&bytes), replica, foca.codec());
-            self.log.deliver(now, key, event);
-            replica.stats.events_learnt += 1;
-            self.backlog.push_back((Age::new(0, since), bytes));
-            if !self.log.is_synced {
+        } else if replica.anti_entropy.is_alone(foca.status()) {
+            while !self.drafts.is_empty() {
+                self.deliver_draft(now, replica, foca.codec());
                 self.log.tick();
             }
-            if self.backlog.len() > EVENTS_MAX {
-                self.backlog.pop_front();
+        }
+    }
+
+    /// Stores the oldest unpublished event, if any, and queues it for gossip.
+    fn publish_next<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        replica: &mut Replica<I>,
+        foca: &Foca<I, C, B>,
+    ) {
+        if self.backlog.is_empty() {
+            self.deliver_draft(now, replica, foca.codec());
+        }
+        let Some((age, bytes)) = self.backlog.pop_front() else {
+            return;
+        };
+        let since = now + self.suspended;
+        let (key, event) = self.next_event(bytes, replica, foca.codec());
+        self.log.remember(event.time, key);
+        let mut item = replica.store.item(key, event.from, event.time, event.bytes);
+        item.age = Some(Age::new(age.millis_at(since), since));
+        if replica.anti_entropy.is_alone(foca.status()) {
+            item.rounds_left = 0;
+        }
+        replica.publish(now, key, item);
+        self.evict(now, replica);
+    }
+
+    /// Delivers the oldest draft, if any, locally, and moves it to the backlog.
+    fn deliver_draft(&mut self, now: Instant, replica: &mut Replica<I>, codec: &impl Codec<I>) {
+        let Some(bytes) = self.drafts.pop_front() else {
+            return;
+        };
+        let (key, event) = self.next_event(Arc::clone(&bytes), replica, codec);
+        self.log.deliver(now, key, event);
+        replica.stats.events_learnt += 1;
+        self.backlog
+            .push_back((Age::new(0, now + self.suspended), bytes));
+        if self.backlog.len() > EVENTS_MAX {
+            self.backlog.pop_front();
+        }
+    }
+
+    /// Evicts the events beyond the latest [`EVENTS_MAX`] that have had time to spread.
+    pub(crate) fn evict(&mut self, now: Instant, replica: &mut Replica<I>) {
+        // A long queue slows down every hop.
+        let spread_millis = SPREAD_MILLIS.saturating_mul(replica.gossip.rounds_per_pass());
+        let since = now + self.suspended;
+        let is_spreading = |key, store: &Store<I>| {
+            let age = store.get(key).and_then(|event| event.age);
+            age.is_some_and(|age| age.millis_at(since) < spread_millis)
+        };
+        while let Some(key) = self.log.evict(|key| is_spreading(key, &replica.store)) {
+            replica.remove(key);
+        }
+        if self.log.is_overfull() {
+            replica.anti_entropy.schedule(now + REPAIR_INTERVAL);
+        }
+    }
+
+    /// Excludes local events from the flush that peers may have evicted, and so cannot acknowledge.
+    pub(crate) fn settle_old(&self, replica: &mut Replica<I>) {
+        for key in self.log.keys().rev().skip(EVENTS_MAX) {
+            let event = replica.store.get(key);
+            if event.is_some_and(|event| event.rounds_left == 0) {
+                replica.local_items.remove(&key);
             }
         }
+    }
+
+    /// Returns when an event is due for delivery, or may be due for publication.
+    pub(crate) fn due(&self) -> Instant {
+        let next_check = self.window.next_check.unwrap_or(Instant::MAX);
+        self.log.due().min(next_check)
     }
 
     /// Returns a local event with the next Lamport time, and its key.
@@ -165,22 +244,28 @@ impl<I: Identity> UserEvents<I> {
         if !self.log.is_plausible(time) || replica.store.any(key).is_some() {
             return;
         }
-        if !self.log.remember(time, key, |old| replica.remove(old)) {
-            replica.stats.events_missed += 1;
+        let since = now + self.suspended;
+        let age = Duration::from_millis(event.age.into());
+        let is_before_start = age > since.duration_since(self.started);
+        if is_before_start {
+            self.log.on_before_start(time, key);
+        }
+        if !self.log.admit(time, key) {
             return;
         }
         replica.stats.events_learnt += 1;
-        let since = now + self.suspended;
         let bytes: Arc<[u8]> = event.bytes.into();
         let mut item = replica.store.item(key, from.clone(), time, bytes.clone());
         item.age = Some(Age::new(event.age, since));
-        if Duration::from_millis(event.age.into()) <= since.duration_since(self.started) {
-            self.log.deliver(now, key, UserEvent { from, time, bytes });
-        }
         if replica.anti_entropy.is_alone(foca.status()) {
             item.rounds_left = 0;
         }
         replica.store.insert(key, item);
         replica.show(now, key);
+        self.log.remember(time, key);
+        self.evict(now, replica);
+        if !is_before_start {
+            self.log.deliver(now, key, UserEvent { from, time, bytes });
+        }
     }
 }

@@ -48,8 +48,8 @@ const LIMITS: [Limit; 7] = [
     },
     Limit {
         counter: |stats| stats.events_missed,
-        warning: "user events are lost, because 512 later ones (EVENTS_MAX) overtook them (events_missed): send fewer \
-                  at once",
+        warning: "user events are lost, because they took seconds to arrive and 512 later ones (EVENTS_MAX) overtook \
+                  them (events_missed): check the network, or send fewer",
     },
     Limit {
         counter: |stats| stats.values_refused,

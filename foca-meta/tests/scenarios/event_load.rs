@@ -1,0 +1,403 @@
+//! User events under load: senders that start in the same instant, and sustained rates.
+//!
+//! Every run checks that each member gets each event once, and how long the slowest takes.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::time::Duration;
+
+use foca_base::random::Random;
+use foca_core::{Config, Instant};
+use foca_meta::{EventError, FlushError, Meta, MetaSettings, MetaStats};
+use foca_sim_network::{Link, Network};
+
+use crate::support::{Host, Hosts, addr, insert_converged, join, millis, seconds, value};
+
+const STEP: Duration = Duration::from_millis(10);
+
+struct Cluster {
+    network: Hosts,
+    config: Config,
+    payload_bytes: usize,
+    /// When each event was accepted. Its payload starts with its index.
+    accepted: Vec<Instant>,
+    /// The longest time that an event took to reach a member.
+    slowest: Duration,
+    /// Requests for metadata that were abandoned while the cluster formed.
+    dropped_at_start: u64,
+    /// The events that each running member has received, and the first that it must receive.
+    members: Vec<(SocketAddr, BTreeSet<usize>, usize)>,
+}
+
+impl Cluster {
+    fn new(size: u16, config: Config, seed: u64) -> Self {
+        let mut cluster = Self::empty(config, seed);
+        let hosts = (0..size).map(|n| cluster.host(n, 1)).collect();
+        insert_converged(&mut cluster.network, hosts);
+        cluster.run_for(10 * cluster.config.probe_period);
+        cluster.dropped_at_start = cluster.total(|stats| stats.pulls_dropped);
+        cluster
+    }
+
+    fn empty(config: Config, seed: u64) -> Self {
+        Self {
+            network: Network::new(seed),
+            config,
+            payload_bytes: 16,
+            accepted: Vec::new(),
+            slowest: Duration::ZERO,
+            dropped_at_start: 0,
+            members: Vec::new(),
+        }
+    }
+
+    fn host(&mut self, n: u16, generation: u64) -> Host {
+        self.stop(n);
+        self.members
+            .push((addr(n), BTreeSet::new(), self.accepted.len()));
+        let (settings, now) = (Some(MetaSettings::default()), self.network.now());
+        let mut host = Host::with(n, generation, &self.config, settings, now);
+        host.set(now, &value(n, 0));
+        host
+    }
+
+    /// Starts or restarts a member, which joins through member 0.
+    fn start(&mut self, n: u16, generation: u64) {
+        let host = self.host(n, generation);
+        join(&mut self.network, host, 0);
+    }
+
+    fn stop(&mut self, n: u16) {
+        self.network.remove(&addr(n));
+        self.members.retain(|(member, ..)| *member != addr(n));
+    }
+
+    fn with<R>(&mut self, n: u16, command: impl FnOnce(&mut Host, Instant) -> R) -> R {
+        let output = self.network.with(&addr(n), |host, now| {
+            let output = command(host, now);
+            host.drain(now);
+            output
+        });
+        output.expect("a member")
+    }
+
+    fn send(&mut self, n: u16) -> Result<(), EventError> {
+        let mut bytes = self.accepted.len().to_le_bytes().to_vec();
+        bytes.resize(self.payload_bytes, 0);
+        self.with(n, |host, now| {
+            let meta = host.meta.as_mut().expect("has metadata");
+            meta.send_event(now, &bytes, &host.foca)
+        })?;
+        self.accepted.push(self.network.now());
+        Ok(())
+    }
+
+    /// Makes each sender send `count` events in this instant, all of which must be accepted.
+    fn burst(&mut self, senders: Range<u16>, count: usize) {
+        for n in senders {
+            for _ in 0..count {
+                assert_eq!(self.send(n), Ok(()), "member {n}");
+            }
+        }
+    }
+
+    /// Makes the senders send all that they may. Returns how many events of each were accepted.
+    fn flood(&mut self, senders: u16, duration: Duration) -> Vec<u64> {
+        let mut counts = vec![0; senders.into()];
+        for _ in 0..duration.as_millis() / STEP.as_millis() {
+            for (n, count) in (0..).zip(&mut counts) {
+                while self.send(n).is_ok() {
+                    *count += 1;
+                }
+            }
+            self.run_for(STEP);
+        }
+        counts
+    }
+
+    /// Flushes the members' events within two seconds, and stops them.
+    fn leave(&mut self, leavers: Range<u16>) -> Vec<Result<(), FlushError>> {
+        for n in leavers.clone() {
+            self.with(n, |host, now| {
+                let meta = host.meta.as_mut().expect("has metadata");
+                meta.start_flush(now, now + seconds(2), &mut host.foca);
+            });
+        }
+        let is_flushing = |host: &Host| host.meta.as_ref().is_some_and(Meta::is_flushing);
+        while self.network.machines().any(|(_, host)| is_flushing(host)) {
+            self.run_for(STEP);
+        }
+        let results = leavers.clone().map(|n| {
+            self.with(n, |host, now| {
+                let meta = host.meta.as_mut().expect("has metadata");
+                let result = meta.finish_flush(&host.foca);
+                host.foca.leave(now);
+                result
+            })
+        });
+        let results = results.collect();
+        self.run_for(STEP);
+        leavers.for_each(|n| self.stop(n));
+        results
+    }
+
+    fn run_for(&mut self, duration: Duration) {
+        for _ in 0..duration.as_millis() / STEP.as_millis() {
+            self.network.run_for(STEP);
+            let now = self.network.now();
+            for (member, received, _) in &mut self.members {
+                let host = self.network.machine(member).expect("a member");
+                for event in &host.received[received.len()..] {
+                    let index = event.bytes.first_chunk().expect("an index");
+                    let index = usize::from_le_bytes(*index);
+                    assert!(received.insert(index), "{member} got {index} twice");
+                    self.slowest = self.slowest.max(now.duration_since(self.accepted[index]));
+                }
+            }
+        }
+    }
+
+    /// Returns the number of accepted events that each member lacks.
+    fn missing(&self) -> Vec<usize> {
+        let members = self.members.iter();
+        let missing = members.map(|(_, received, first)| {
+            self.accepted.len() - first - received.range(first..).count()
+        });
+        missing.collect()
+    }
+
+    fn stats(&self) -> impl Iterator<Item = MetaStats> {
+        let metas = self.network.machines().flat_map(|(_, host)| &host.meta);
+        metas.map(Meta::stats)
+    }
+
+    /// Checks that every event reaches every member within `limit`, and that none counts as lost.
+    fn assert_delivered_within(&mut self, limit: Duration) {
+        let deadline = self.network.now() + limit;
+        while self.missing().iter().any(|missing| *missing > 0) {
+            assert!(self.network.now() < deadline, "{:?}", self.missing());
+            self.run_for(10 * STEP);
+        }
+        assert!(self.slowest <= limit, "{:?}", self.slowest);
+        // Peers offer each other old events until all have evicted them.
+        self.run_for(seconds(10));
+        assert_eq!(self.total(|stats| stats.events_missed), 0);
+    }
+
+    fn total(&self, counter: fn(MetaStats) -> u64) -> u64 {
+        self.stats().map(counter).sum()
+    }
+
+    /// Checks that no other counter of losses has grown, nor any for which the runtime warns.
+    fn assert_no_limit_reached(&self) {
+        assert_eq!(self.total(|stats| stats.events_rejected), 0);
+        assert_eq!(self.total(|stats| stats.answers_limited), 0);
+        assert_eq!(
+            self.total(|stats| stats.pulls_dropped),
+            self.dropped_at_start
+        );
+    }
+}
+
+/// Rule: EVENT-6
+#[test]
+fn simultaneous_bursts_reach_every_member() {
+    let mut cluster = Cluster::new(20, Config::lan(), 1);
+    cluster.burst(0..20, 60);
+    cluster.assert_delivered_within(seconds(20));
+    cluster.assert_no_limit_reached();
+}
+
+/// Rule: EVENT-6
+#[test]
+#[ignore = "long simulation, which the gate runs"]
+fn bursts_of_a_hundred_senders_reach_every_member() {
+    let mut cluster = Cluster::new(100, Config::lan(), 1);
+    cluster.burst(0..100, 64);
+    cluster.assert_delivered_within(seconds(120));
+    cluster.assert_no_limit_reached();
+}
+
+/// The senders notice each other only after they have taken too large a share.
+/// Rule: EVENT-2
+#[test]
+fn simultaneous_bursts_reach_every_member_of_a_slow_network() {
+    let mut cluster = Cluster::new(20, Config::lan(), 1);
+    cluster.network.set_link(Link {
+        latency: millis(180)..=millis(200),
+        ..Link::default()
+    });
+    cluster.burst(0..20, 64);
+    cluster.assert_delivered_within(seconds(20));
+}
+
+/// Gossip rounds alone would let these exceed the rate limit on responses.
+/// Rule: EVENT-6
+#[test]
+fn large_events_are_paced_by_their_size() {
+    let mut cluster = Cluster::new(20, Config::fast(), 1);
+    cluster.payload_bytes = 1_000;
+    cluster.burst(0..20, 60);
+    cluster.assert_delivered_within(seconds(20));
+    // A member can reach the limit for a moment, which delays a few of the 22,800 responses.
+    assert!(cluster.total(|stats| stats.answers_limited) < 2_000);
+}
+
+/// Rule: EVENT-4
+#[test]
+fn bursts_before_joining_reach_every_member() {
+    let mut cluster = Cluster::empty(Config::lan(), 1);
+    (0..10).for_each(|n| cluster.start(n, 1));
+    cluster.burst(0..10, 150);
+    cluster.assert_delivered_within(seconds(30));
+}
+
+/// Rule: EVENT-6
+#[test]
+fn one_sender_waits_for_less_than_a_second() {
+    for (count, limit) in [(1, millis(50)), (64, seconds(1))] {
+        for size in [3, 50] {
+            let mut cluster = Cluster::new(size, Config::lan(), 1);
+            cluster.burst(0..1, count);
+            cluster.assert_delivered_within(limit);
+            cluster.assert_no_limit_reached();
+        }
+    }
+}
+
+/// Rule: EVENT-2
+#[test]
+fn steady_events_are_neither_rejected_nor_counted_as_missed() {
+    for (size, senders, interval) in [(3, 1, 20), (3, 1, 10), (10, 5, 50)] {
+        let mut cluster = Cluster::new(size, Config::lan(), 1);
+        for _ in 0..20_000 / interval {
+            cluster.burst(0..senders, 1);
+            cluster.run_for(millis(interval));
+        }
+        cluster.assert_delivered_within(seconds(2));
+        cluster.assert_no_limit_reached();
+    }
+}
+
+/// Rule: EVENT-2
+#[test]
+fn events_from_before_a_start_do_not_count_as_missed() {
+    let mut cluster = Cluster::new(5, Config::lan(), 1);
+    for round in 1..=6 {
+        cluster.flood(3, seconds(4));
+        cluster.start(4 + round % 2, 1 + u64::from(round));
+    }
+    cluster.assert_delivered_within(seconds(10));
+}
+
+/// Rule: EVENT-2
+#[test]
+fn lost_event_counts_once() {
+    let mut cluster = Cluster::new(2, Config::lan(), 1);
+    cluster.network.partition(|_, _| true);
+    cluster.run_for(seconds(20));
+    cluster.burst(0..1, 600);
+    cluster.burst(1..2, 3);
+    cluster.run_for(seconds(10));
+    cluster.network.heal();
+    cluster.run_for(seconds(60));
+    // Member 1 never hears of the events that member 0 has evicted.
+    assert_eq!(cluster.missing(), [3, 600 - 512]);
+    assert!(cluster.stats().map(|stats| stats.events_missed).eq([3, 0]));
+}
+
+/// Rule: EVENT-6
+#[test]
+fn late_sender_gets_an_equal_share() {
+    let mut cluster = Cluster::new(20, Config::lan(), 1);
+    for senders in 1..=4 {
+        cluster.flood(senders, seconds(3));
+    }
+    let counts = cluster.flood(4, seconds(10));
+    assert!(counts.iter().all(|count| *count >= 300), "{counts:?}");
+    cluster.assert_delivered_within(seconds(5));
+}
+
+/// Rule: EVENT-7
+#[test]
+fn leave_flushes_the_events_that_wait() {
+    for delay in [0, 1_000] {
+        let mut cluster = Cluster::new(20, Config::lan(), 1);
+        cluster.burst(0..20, 60);
+        cluster.run_for(millis(delay));
+        assert_eq!(cluster.leave(0..15), [Ok(()); 15]);
+        cluster.assert_delivered_within(seconds(20));
+    }
+}
+
+/// Rule: EVENT-8
+#[test]
+fn leave_does_not_wait_for_events_that_peers_have_evicted() {
+    let mut cluster = Cluster::new(4, Config::lan(), 1);
+    cluster.flood(4, seconds(6));
+    cluster.run_for(seconds(1));
+    // This member now keeps only 512 events, as earlier versions do.
+    cluster.with(3, |host, _| {
+        let meta = host.meta.as_mut().expect("has metadata");
+        meta.handle_suspension(seconds(60));
+    });
+    cluster.run_for(millis(200));
+    assert_eq!(cluster.leave(0..1), [Ok(())]);
+    cluster.assert_delivered_within(seconds(10));
+}
+
+/// Rule: EVENT-7
+#[test]
+fn leave_reports_the_events_that_it_could_not_send() {
+    let mut cluster = Cluster::new(20, Config::lan(), 1);
+    cluster.network.partition(|from, _| *from == addr(0));
+    cluster.burst(0..1, 60);
+    let error = cluster.leave(0..1)[0].expect_err("no peer got them");
+    assert_eq!((error.events, error.peers), (60, 19));
+}
+
+/// `LOAD_SEEDS=100` runs more clusters.
+/// Rule: EVENT-6
+#[test]
+#[ignore = "long simulation, which the gate runs"]
+fn bursts_reach_every_member_during_random_faults() {
+    let seeds = std::env::var("LOAD_SEEDS").map_or(4, |seeds| seeds.parse().expect("a number"));
+    for seed in 0..seeds {
+        let mut random = Random::new(seed);
+        let mut pick = |count| random.below(count) as usize;
+        let size = [4, 10, 25, 50][pick(4)];
+        let senders = (size - 1) / [1, 1, 3][pick(3)];
+        let (config, latency_max) = match pick(4) {
+            0 => (Config::fast(), millis(15)),
+            1 => (Config::wan(), millis(200)),
+            _ => (Config::lan(), millis(100)),
+        };
+        let latency = [millis(1), latency_max][pick(2)];
+        let link = Link {
+            latency: latency / 2..=latency,
+            loss_per_million: [0, 20_000, 50_000][pick(3)],
+            duplicate_per_million: 20_000,
+            ..Link::default()
+        };
+        let mut cluster = Cluster::new(size, config, seed);
+        cluster.payload_bytes = [16, 200, 1_000][pick(3)];
+        println!("seed {seed}: {senders} of {size} send, {link:?}");
+        cluster.network.set_link(link);
+        cluster.burst(0..senders, 64);
+        for generation in 2..5 {
+            cluster.run_for(millis(10 + pick(2_000) as u64));
+            if pick(2) == 0 {
+                cluster.start(size - 1, generation);
+            } else {
+                let paused = addr(pick(size.into()) as u16);
+                cluster.network.pause(&paused);
+                cluster.run_for(seconds(1));
+                cluster.network.resume(&paused);
+            }
+            // A new event has to reach a member that has just started.
+            let _ = cluster.send(pick(senders.into()) as u16);
+        }
+        cluster.assert_delivered_within(seconds(120));
+    }
+}
