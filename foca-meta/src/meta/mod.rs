@@ -310,6 +310,7 @@ impl<I: Identity> Meta<I> {
         while let Some(mut batch) = self.outbox.pop() {
             let is_response = batch.is_response();
             if is_response && !self.response_limit.has_room(now) {
+                self.events.on_response_limited(now);
                 self.replica.stats.answers_limited += batch.messages.len() as u64;
                 continue;
             }

@@ -25,6 +25,9 @@ use crate::wire::entry::WireEvent;
 /// Age up to which an event may still be spreading, if the gossip queue fits into one round.
 const SPREAD_MILLIS: u32 = 5_000;
 
+/// How many times as long an event may take to spread while the rate limit drops responses.
+const LIMITED_SLOWDOWN: u32 = 6;
+
 /// Maximum interval between anti-entropy rounds while more than [`EVENTS_MAX`] events are
 /// spreading, so that a member that gossip has missed gets them before they are evicted.
 const REPAIR_INTERVAL: Duration = Duration::from_millis(SPREAD_MILLIS as u64 / 3);
@@ -184,9 +187,16 @@ impl<I: Identity> UserEvents<I> {
 
     /// Evicts the events beyond the latest [`EVENTS_MAX`] that have had time to spread.
     pub(crate) fn evict(&mut self, now: Instant, replica: &mut Replica<I>) {
-        // A long queue slows down every hop.
-        let spread_millis = SPREAD_MILLIS.saturating_mul(replica.gossip.rounds_per_pass());
         let since = now + self.suspended;
+        // A long queue slows down every hop, and so does the rate limit.
+        let mut slowdown = replica.gossip.rounds_per_pass();
+        if self
+            .window
+            .was_limited(since, Duration::from_millis(SPREAD_MILLIS.into()))
+        {
+            slowdown = slowdown.max(LIMITED_SLOWDOWN);
+        }
+        let spread_millis = SPREAD_MILLIS.saturating_mul(slowdown);
         let is_spreading = |key, store: &Store<I>| {
             let age = store.get(key).and_then(|event| event.age);
             age.is_some_and(|age| age.millis_at(since) < spread_millis)
@@ -207,6 +217,11 @@ impl<I: Identity> UserEvents<I> {
                 replica.local_items.remove(&key);
             }
         }
+    }
+
+    /// Records that the rate limit has dropped a response, which slows down local events.
+    pub(crate) fn on_response_limited(&mut self, now: Instant) {
+        self.window.limited_at = Some(now + self.suspended);
     }
 
     /// Returns when an event is due for delivery, or may be due for publication.

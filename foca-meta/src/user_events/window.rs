@@ -32,6 +32,8 @@ pub(super) struct Window {
     time_per_byte: Duration,
     /// When to check the window again, if events are waiting for it.
     pub(super) next_check: Option<Instant>,
+    /// When the rate limit most recently dropped a response of this node.
+    pub(super) limited_at: Option<Instant>,
 }
 
 impl Window {
@@ -42,7 +44,14 @@ impl Window {
         Self {
             time_per_byte: Duration::from_secs(SHARED_EVENTS as u64) / bytes_per_second,
             next_check: None,
+            limited_at: None,
         }
+    }
+
+    /// Returns whether the rate limit has dropped a response within the last `period`.
+    pub(super) fn was_limited(&self, now: Instant, period: Duration) -> bool {
+        self.limited_at
+            .is_some_and(|limited| now < limited + period)
     }
 
     /// Schedules the next check, because the window is full.
@@ -82,8 +91,12 @@ impl Window {
         let weighted_share = weights.get(replica.local_id.addr()).map_or(0, |weight| {
             SHARED_EVENTS * weight / weights.values().sum::<usize>()
         });
+        // Peers that cannot fetch the earlier events yet would lose them to more.
+        let share = match self.was_limited(now, NOTICE_MAX) {
+            true => 0,
+            false => equal_share.max(weighted_share),
+        };
         // The extra event lets a small share grow.
-        let size = equal_share.max(weighted_share) + 1;
-        size.saturating_sub(in_flight)
+        (share + 1).saturating_sub(in_flight)
     }
 }

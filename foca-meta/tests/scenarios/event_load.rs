@@ -244,6 +244,20 @@ fn large_events_are_paced_by_their_size() {
     assert!(cluster.total(|stats| stats.answers_limited) < 2_000);
 }
 
+/// Three peers request each event from its sender, and twice, because their requests time out.
+/// Rule: EVENT-6
+#[test]
+fn sender_slows_down_to_what_it_can_serve() {
+    let mut cluster = Cluster::new(10, Config::lan(), 1);
+    cluster.payload_bytes = 1_000;
+    cluster.network.set_link(Link {
+        latency: millis(70)..=millis(80),
+        ..Link::default()
+    });
+    cluster.flood(1, seconds(30));
+    cluster.assert_delivered_within(seconds(10));
+}
+
 /// Rule: EVENT-4
 #[test]
 fn bursts_before_joining_reach_every_member() {
