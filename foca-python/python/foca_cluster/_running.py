@@ -301,7 +301,7 @@ class RunningNode:
 
         Raises:
             ValueError: if the event exceeds about 1,000 bytes.
-            RuntimeError: if 64 events from this node are still pending.
+            RuntimeError: if 64 events of this node are waiting, or four in a busy cluster.
 
         """
         self._native.send_event(name, payload)
