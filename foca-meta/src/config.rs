@@ -16,7 +16,8 @@ pub const EVENTS_MAX: usize = 512;
 /// Maximum number of user events that a node accepts within 2.5 gossip intervals, and that can
 /// wait for their turn to be gossiped.
 ///
-/// While the cluster sends more than about 100 events a second, only four can wait.
+/// While the cluster sends more than about 100 events a second, or fewer while responses are rate
+/// limited, only four can wait.
 pub const EVENTS_PENDING_MAX: usize = 64;
 
 /// Maximum size of a query's name and payload together, in bytes. A query must also fit into one

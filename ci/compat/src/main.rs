@@ -37,6 +37,7 @@ fn main() -> ExitCode {
     #[cfg(feature = "fast")]
     {
         passed &= upgrade::passes(Features::Fast);
+        passed &= upgrade::bursts_pass();
         passed &= quorum::passes(Features::Fast);
     }
     ExitCode::from(u8::from(!passed))

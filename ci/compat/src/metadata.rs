@@ -32,7 +32,7 @@ impl Host {
 
     pub(crate) fn send_event(&mut self, now: foca_runtime::Instant, number: u8) {
         let sent = self.node.send_event(convert_instant(now), &number);
-        sent.expect("one is not too many");
+        sent.expect("an idle cluster accepts a burst");
     }
 
     /// Returns the events received since the last call, sorted.

@@ -27,13 +27,31 @@ pub(crate) fn passes(features: Features) -> bool {
     problem.is_none()
 }
 
-fn run(features: Features, seed: u64) -> Result<(), String> {
-    let mut cluster = Cluster {
-        network: Network::new(seed),
-        features,
-        started: seed * 1_000,
-        diary: Diary::default(),
+/// Returns whether a mixed cluster misses no more of simultaneous bursts of events than a released one.
+#[cfg(feature = "fast")]
+pub(crate) fn bursts_pass() -> bool {
+    const BURST: u8 = 60;
+    let missed = |version: fn(usize) -> Version| {
+        let mut cluster = Cluster::new(Features::Metadata, 1);
+        (0..MEMBERS).for_each(|n| cluster.start(Id::new(n), version(n), 0));
+        cluster.change_tags(10);
+        for number in 0..BURST {
+            cluster
+                .for_each(|member, _, now| either!(member, host => host.send_event(now, number)));
+        }
+        cluster.network.run_for(Duration::from_secs(30));
+        let mut missed = MEMBERS * MEMBERS * usize::from(BURST);
+        cluster.for_each(|member, _, _| missed -= either!(member, host => host.received().len()));
+        missed
     };
+    let (mixed, released) = (missed(Version::for_member), missed(|_| Version::Released));
+    let verdict = if mixed <= released { "holds" } else { "MISSED" };
+    println!("bursts: {mixed} events missed, and {released} without current members: {verdict}");
+    mixed <= released
+}
+
+fn run(features: Features, seed: u64) -> Result<(), String> {
+    let mut cluster = Cluster::new(features, seed);
     for n in 0..MEMBERS {
         cluster.start(Id::new(n), Version::for_member(n), 0);
     }
@@ -79,6 +97,15 @@ struct Cluster {
 }
 
 impl Cluster {
+    fn new(features: Features, seed: u64) -> Self {
+        Self {
+            network: Network::new(seed),
+            features,
+            started: seed * 1_000,
+            diary: Diary::default(),
+        }
+    }
+
     fn start(&mut self, id: Id, version: Version, seed: usize) {
         self.started += 1;
         let (now, diary) = (self.network.now(), self.diary.clone());

@@ -88,7 +88,8 @@ impl Gossip {
         if self.queue.len() >= 2 * store.visible() {
             self.queue.retain(|key| store.get(*key).is_some());
         }
-        if !self.queue.contains(&key) {
+        // Only a value has several versions, and a burst of events makes the queue long.
+        if is_event(key) || !self.queue.contains(&key) {
             self.queue.push_back(key);
         }
         self.expedite(now);

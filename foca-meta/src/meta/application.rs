@@ -137,7 +137,7 @@ impl<I: Identity> Meta<I> {
         }
         self.events
             .add(now, bytes, &mut self.replica, foca.status())?;
-        self.events.publish(now, &mut self.replica, foca);
+        self.events.publish(now, false, &mut self.replica, foca);
         if self.events.needs_clock() {
             // Anti-entropy fetches a peer's Lamport clock.
             self.replica.anti_entropy.expedite(now);
@@ -178,7 +178,8 @@ impl<I: Identity> Meta<I> {
     /// Sends a query to a member, which may be this node, and returns the query's ID.
     ///
     /// [`poll_response`](Self::poll_response) reports the result under that ID. `timeout` is
-    /// capped at [`QUERY_TIME_MAX`](crate::QUERY_TIME_MAX).
+    /// capped at [`QUERY_TIME_MAX`](crate::QUERY_TIME_MAX). Names that start with `_` are reserved,
+    /// and bypass the limit per peer.
     ///
     /// # Errors
     ///

@@ -175,7 +175,8 @@ impl<I: Identity> Meta<I> {
         self.queries.send_due(now, &mut self.outbox, foca);
         let replica = &mut self.replica;
         self.values.publish_due(now, replica);
-        self.events.publish(now, replica, foca);
+        let is_leaving = self.flush.is_started();
+        self.events.publish(now, is_leaving, replica, foca);
         replica.gossip.resume(now);
         replica.send_pulls(now, &mut self.outbox, foca);
         if !replica.pulls.is_window_full() {
@@ -265,7 +266,8 @@ impl<I: Identity> Meta<I> {
             self.queries.outgoing.fail_all();
         }
         self.values.publish_due(now, replica);
-        self.events.publish(now, replica, foca);
+        let is_leaving = self.flush.is_started();
+        self.events.publish(now, is_leaving, replica, foca);
         self.events.log.handle_timeout(now);
         replica.handle_timeout(now, self.events.needs_clock(), outbox, foca);
         self.events.evict(now, replica);

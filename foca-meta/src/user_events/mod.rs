@@ -101,14 +101,15 @@ impl<I: Identity> UserEvents<I> {
         Ok(())
     }
 
-    /// Publishes as many local events as the send window has room for.
+    /// Publishes as many local events as the send window has room for, or all during a leave.
     pub(crate) fn publish<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
+        is_leaving: bool,
         replica: &mut Replica<I>,
         foca: &Foca<I, C, B>,
     ) {
-        if !self.log.is_synced || replica.anti_entropy.is_alone(foca.status()) {
+        if is_leaving || !self.log.is_synced || replica.anti_entropy.is_alone(foca.status()) {
             return self.publish_all(now, replica, foca);
         }
         self.window.next_check.take_if(|check| *check <= now);

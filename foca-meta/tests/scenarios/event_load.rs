@@ -345,6 +345,19 @@ fn leave_flushes_the_events_that_wait() {
     }
 }
 
+/// Rule: EVENT-7
+#[test]
+fn leave_flushes_the_events_that_wait_for_a_clock() {
+    let mut cluster = Cluster::new(20, Config::lan(), 1);
+    cluster.start(20, 1);
+    cluster.with(20, |host, _| {
+        host.meta.as_mut().expect("has metadata").expect_peers();
+    });
+    cluster.burst(20..21, 500);
+    assert_eq!(cluster.leave(20..21), [Ok(())]);
+    cluster.assert_delivered_within(seconds(20));
+}
+
 /// Rule: EVENT-8
 #[test]
 fn leave_does_not_wait_for_events_that_peers_have_evicted() {

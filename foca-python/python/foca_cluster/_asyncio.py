@@ -212,10 +212,11 @@ class Node(RunningNode):
         """Send a query to a member, or to an address, and return the response.
 
         Delivery is at most once. The name and payload together are limited to 1,024 bytes, and so
-        is the response.
+        is the response. Names that start with ``_`` are reserved, and bypass the limit per member.
 
         Raises:
-            TimeoutError: if the member is busy or does not respond for ``timeout`` seconds.
+            TimeoutError: if the member is busy or does not respond for ``timeout`` seconds. It may
+                have handled the query.
             UnansweredError: if the member has failed, is not active, or does not handle the query.
                 One that has failed meanwhile may have handled it.
             ValueError: if the query is too long.

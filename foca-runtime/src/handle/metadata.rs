@@ -105,8 +105,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Broadcasts a user event to all current members, including this node. Each receives it once.
     ///
     /// Members that join later do not receive it, so put lasting state in the
-    /// [metadata](Self::set_meta). A [graceful leave](Self::leave_gracefully) flushes accepted
-    /// events first.
+    /// [metadata](Self::set_meta). A burst can wait here for seconds. A
+    /// [graceful leave](Self::leave_gracefully) flushes it first, whereas a stop loses it.
     ///
     /// # Errors
     ///

@@ -43,7 +43,7 @@ const LIMITS: [Limit; 7] = [
     },
     Limit {
         counter: |stats| stats.events_rejected,
-        warning: "user events are rejected, because earlier ones are still being gossiped (EVENTS_PENDING_MAX, \
+        warning: "user events are rejected, because too many were just accepted or are waiting (EVENTS_PENDING_MAX, \
                   events_rejected): a cluster carries about 100 a second, so combine them or send fewer",
     },
     Limit {
