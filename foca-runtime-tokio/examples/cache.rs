@@ -12,7 +12,7 @@
 //! keys a member owns, and defaults to its address.
 //!
 //! Values get new owners as soon as a member departs, so it does not matter whether its name
-//! returns.
+//! returns. A real service should also leave on SIGTERM, as the guide shows.
 
 use std::collections::HashMap;
 use std::env;

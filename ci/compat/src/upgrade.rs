@@ -39,9 +39,13 @@ pub(crate) fn bursts_pass() -> bool {
             cluster
                 .for_each(|member, _, now| either!(member, host => host.send_event(now, number)));
         }
-        cluster.network.run_for(Duration::from_secs(30));
         let mut missed = MEMBERS * MEMBERS * usize::from(BURST);
-        cluster.for_each(|member, _, _| missed -= either!(member, host => host.received().len()));
+        // A node buffers only 512 unread events.
+        for _ in 0..300 {
+            cluster.network.run_for(Duration::from_millis(100));
+            cluster
+                .for_each(|member, _, _| missed -= either!(member, host => host.received().len()));
+        }
         missed
     };
     let (mixed, released) = (missed(Version::for_member), missed(|_| Version::Released));

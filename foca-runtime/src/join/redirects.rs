@@ -15,7 +15,7 @@ const REDIRECT_GRACE: Duration = Duration::from_secs(2);
 pub(crate) struct RedirectLog<I: Addressable> {
     /// A peer that sends join requests to an address of this node other than the advertised one,
     /// and when it first did.
-    watched: Option<(I::Addr, Instant)>,
+    watched: Option<(I, Instant)>,
     throttle: LogThrottle,
 }
 
@@ -32,25 +32,26 @@ impl<I: Addressable> RedirectLog<I> {
     pub(crate) fn on_misaddressed(
         &mut self,
         now: Instant,
-        joiner: &I::Addr,
+        joiner: &I,
         alias: &I::Addr,
         own: &I,
         is_active: impl Fn(&I::Addr) -> bool,
     ) {
-        if is_active(joiner) {
+        if is_active(joiner.addr()) {
             return;
         }
-        let watched = self.watched.as_ref();
-        let watched =
-            watched.filter(|(addr, since)| now < *since + LOG_INTERVAL && !is_active(addr));
-        let Some((addr, since)) = watched else {
+        let watched = self.watched.as_ref().filter(|(id, since)| {
+            let has_restarted = id.addr() == joiner.addr() && id != joiner;
+            now < *since + LOG_INTERVAL && !is_active(id.addr()) && !has_restarted
+        });
+        let Some((id, since)) = watched else {
             self.watched = Some((joiner.clone(), now));
             return;
         };
-        if addr != joiner || now < *since + REDIRECT_GRACE || !self.throttle.admit(now) {
+        if id != joiner || now < *since + REDIRECT_GRACE || !self.throttle.admit(now) {
             return;
         }
-        let joiner = joiner.to_endpoint();
+        let joiner = joiner.endpoint();
         let alias = alias.to_endpoint();
         let own = own.endpoint();
         tracing::warn!(

@@ -81,13 +81,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
             }
             JoinSignal::Misaddressed { from, to } => {
                 let is_active = |addr: &I::Addr| announcer.is_active(foca, addr);
-                self.redirect_log.on_misaddressed(
-                    now,
-                    from.addr(),
-                    &to,
-                    foca.identity(),
-                    is_active,
-                );
+                self.redirect_log
+                    .on_misaddressed(now, &from, &to, foca.identity(), is_active);
             }
             JoinSignal::Looped { to } => {
                 let is_only_seed = announcer.on_own_alias(foca, &to);

@@ -219,6 +219,22 @@ fn seed_explains_why_a_joiner_that_ignores_redirects_fails() {
 }
 
 #[test]
+fn joiner_that_restarts_is_not_taken_to_ignore_redirects() {
+    let log = Log::begin();
+    let net = Net::new();
+    let mut alias = Alias::new(&net, 0);
+    let mut seed = net.member_with(0, |config| config);
+    for generation in 1..=2 {
+        let mut joiner = net.start(1, generation, |config| config.seeds([Net::addr(ALIAS)]));
+        alias.run(&mut [&mut seed, &mut joiner], 3 * SECOND);
+        assert_eq!(seed.handle.members_count(), 1);
+        joiner.handle.leave();
+        alias.run(&mut [&mut seed, &mut joiner], 3 * SECOND);
+    }
+    assert!(!log.text().contains("cannot join"), "{}", log.text());
+}
+
+#[test]
 fn joiner_explains_that_the_advertised_address_is_unreachable() {
     let log = Log::begin();
     let mut seed = node(0, &[]);
