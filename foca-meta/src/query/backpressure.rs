@@ -31,7 +31,7 @@ const SMOOTHING: u32 = 8;
 /// A response often takes longer than the average by that divided by this.
 const JITTER_DIVISOR: u32 = 4;
 
-/// Nearly every response arrives within this many response times and one retransmission.
+/// Nearly every response arrives within this many response times.
 const AMPLE_RESPONSE_TIMES: u32 = 4;
 
 pub(super) struct PeerQueue {
@@ -42,8 +42,8 @@ pub(super) struct PeerQueue {
     /// Whether the peer has refused a query since the queue was last empty.
     is_busy: bool,
     /// The `Refused` and `Ignored` queries, oldest first.
-    refused: BTreeSet<(Instant, u32)>,
-    /// The `Waiting` queries, oldest first.
+    refused: BTreeMap<(Instant, u32), Ticket>,
+    /// The `Waiting` queries, and refused ones that were found to be hopeless, oldest first.
     waiting: BTreeMap<(Instant, u32), Ticket>,
     /// The same by deadline, without those that were found to be late.
     timely: BTreeSet<Ticket>,
@@ -59,7 +59,7 @@ impl PeerQueue {
             in_flight: 0,
             window: INITIAL_WINDOW,
             is_busy: false,
-            refused: BTreeSet::new(),
+            refused: BTreeMap::new(),
             waiting: BTreeMap::new(),
             timely: BTreeSet::new(),
             response_time: None,
@@ -99,7 +99,7 @@ impl PeerQueue {
                 self.window = self.window.max(self.in_flight);
             }
             State::Refused | State::Ignored => {
-                self.refused.insert(ticket.age());
+                self.refused.insert(ticket.age(), ticket);
                 self.window = self.in_flight;
                 self.is_busy = true;
             }
@@ -109,12 +109,12 @@ impl PeerQueue {
     /// Records that a query has left `state`.
     pub(super) fn remove(&mut self, ticket: Ticket, state: State) {
         match state {
-            State::Waiting => {
+            State::Waiting | State::Refused | State::Ignored => {
+                self.refused.remove(&ticket.age());
                 self.waiting.remove(&ticket.age());
                 self.timely.remove(&ticket);
             }
             State::Held | State::Sent | State::Resent | State::Accepted => self.in_flight -= 1,
-            State::Refused | State::Ignored => drop(self.refused.remove(&ticket.age())),
         }
         if self.queued() == 0 {
             self.is_busy = false;
@@ -143,22 +143,24 @@ impl PeerQueue {
         }
     }
 
-    /// Widens the window because a query is overdue, and results may be long in coming.
+    /// Widens the window because a query is overdue. Queries that get no response must not block
+    /// the others, and a peer that has refused everything may have recovered.
     pub(super) fn on_retransmission(&mut self) {
-        let window = match self.is_busy {
-            // The peer may have recovered from refusing everything.
-            true => QUERIES_PER_MEMBER_MAX,
-            // Queries that never get a response must not block all others.
-            false => self.in_flight + 1,
-        };
+        let window = QUERIES_PER_MEMBER_MAX.max(self.in_flight + 1);
         self.window = self.window.max(window);
     }
 
     /// Returns the query whose turn it is.
     pub(super) fn next(&mut self, now: Instant) -> Option<u32> {
         // These have numbers, which the peer takes for duplicates once many later ones have passed.
-        if let Some(&(_, id)) = self.refused.first() {
-            return Some(id);
+        while let Some((&age, &oldest)) = self.refused.first_key_value() {
+            // Timeouts inflate the response time, so it alone could rule out every refused query.
+            let is_young = now < oldest.created_at + oldest.timeout() / 2;
+            if is_young || !self.is_hopeless(now, &oldest) {
+                return Some(oldest.id);
+            }
+            self.refused.remove(&age);
+            self.waiting.insert(age, oldest);
         }
         // In strict order, an overload would spend the peer's time on queries that time out anyway.
         while let Some(first) = self.timely.first()
@@ -177,16 +179,18 @@ impl PeerQueue {
         self.waiting.values().next().map(|oldest| oldest.id)
     }
 
-    /// Returns whether a query has too little time left for a response.
+    /// Returns whether a query should yield to those that are more likely to succeed.
     fn is_late(&self, now: Instant, ticket: &Ticket) -> bool {
+        let ample = AMPLE_RESPONSE_TIMES * self.response_time.unwrap_or_default();
+        let left = ticket.deadline.duration_since(now);
+        left < ample.min(ticket.timeout() / 2) || self.is_hopeless(now, ticket)
+    }
+
+    /// Returns whether a response could hardly arrive before the query's deadline.
+    fn is_hopeless(&self, now: Instant, ticket: &Ticket) -> bool {
         let response_time = self.response_time.unwrap_or_default();
         let left = ticket.deadline.duration_since(now);
         // A timeout below the average belongs to a query that is quicker than the others.
-        if response_time < ticket.timeout() && left < response_time + response_time / JITTER_DIVISOR
-        {
-            return true;
-        }
-        let ample = AMPLE_RESPONSE_TIMES * response_time + QUERY_BACKOFF_MIN;
-        left < ample.min(ticket.timeout() / 2)
+        response_time < ticket.timeout() && left < response_time + response_time / JITTER_DIVISOR
     }
 }

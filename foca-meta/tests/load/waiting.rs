@@ -145,6 +145,50 @@ fn twice_the_capacity_does_not_lower_the_rate() {
     }
 }
 
+/// Runs a plan with five seeds, at a round-trip time of 150 ms and with 5 % loss.
+fn distant_lossy_runs(plan: Plan) -> impl Iterator<Item = Period> {
+    (1..=5).map(move |seed| {
+        let mut world = World::new(Plan {
+            seed,
+            ..plan.clone().with_link(150, 5)
+        });
+        world.run(5);
+        world.run(10)
+    })
+}
+
+/// The bound is the lowest rate that 0.1.4 reaches.
+/// Rule: ASK-10
+#[test]
+fn twice_the_capacity_with_short_timeouts_does_not_lower_the_rate() {
+    let plan = Plan {
+        timeout: seconds(1),
+        ..Plan::new(&[Rate(500)], 1_000)
+    };
+    for period in distant_lossy_runs(plan) {
+        assert!(period.rate() >= 212, "{period:?}");
+    }
+}
+
+/// In 0.1.4, the least served caller gets 90 % of what the best served does, and 78 % at worst.
+/// Rule: ASK-12
+#[test]
+fn eight_callers_share_a_peer_at_twice_its_capacity() {
+    let plan = Plan {
+        timeout: seconds(2),
+        ..Plan::new(&[Rate(62); 8], 1_000)
+    };
+    for period in distant_lossy_runs(plan) {
+        let answered = || period.callers().iter().map(|caller| caller.answered);
+        let least = answered().min().expect("a caller");
+        assert!(
+            answered().all(|other| 100 * least >= 78 * other),
+            "{period:?}"
+        );
+        assert!(period.rate() >= 163, "{period:?}");
+    }
+}
+
 /// Rule: ASK-10
 #[test]
 fn overloaded_peer_that_needs_most_of_the_timeout_gets_the_newest_queries() {
