@@ -335,7 +335,14 @@ impl<I: Identity> OutgoingQueries<I> {
         }
         self.timers.remove(&(query.due, id));
         self.held.remove(&id);
-        self.update_queue(id, |queue| queue.remove(ticket, state));
+        self.update_queue(id, |queue| {
+            let was_busy = queue.is_busy();
+            queue.remove(ticket, state);
+            // No retransmission will come to reopen the window that a refusal has closed.
+            if was_busy && !queue.is_busy() {
+                queue.on_retransmission();
+            }
+        });
         self.pending.remove(&id);
         true
     }
@@ -485,6 +492,19 @@ mod tests {
                 .iter()
                 .any(|sent| sent.0 == other)
         );
+    }
+
+    /// Rule: ASK-12
+    #[test]
+    fn window_reopens_when_the_refused_query_is_cancelled() {
+        let mut queries = OutgoingQueries::new(1, 1, at(0));
+        let [slow, refused] = [(); 2].map(|()| add(&mut queries, "get", 60));
+        transmit(&mut queries, 0);
+        queries.on_status(slow, State::Accepted);
+        queries.on_status(refused, State::Refused);
+        queries.cancel(refused);
+        let next = add(&mut queries, "get", 1);
+        assert_eq!(queries.next_due(at(1)), Some(next));
     }
 
     /// Rule: ASK-2
