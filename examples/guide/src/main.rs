@@ -199,8 +199,6 @@ mod tests {
     use std::net::{SocketAddr, TcpStream};
     use std::process::{self, Command};
 
-    use foca_runtime_tokio::State;
-
     use super::*;
 
     const PAGE: &str = include_str!("../../../docs/GUIDE.md");
@@ -265,6 +263,8 @@ mod tests {
             let b = start("b", "127.0.0.1:0", &seeds).await?;
             let listener = TcpListener::bind("127.0.0.1:0").await?;
             let http = listener.local_addr()?;
+            let mut updates = b.watch();
+            updates.next().await;
             let client = use_then_terminate([&a, &b], http);
             // Only `a` handles the signal, so that `b` sees it leave.
             let both = async { tokio::try_join!(run(&a, listener), client) };
@@ -273,9 +273,13 @@ mod tests {
                 outcome = keep_counts(&b) => outcome?,
                 outcome = both => outcome.map(drop)?,
             }
-            let has_left = |view: &View| view.gone().any(|member| member.state == State::Left);
-            b.wait_until(has_left).await?;
-            Ok(())
+            let has_left = |change: &Change| matches!(change, Change::Gone(_, GoneReason::Left));
+            while let Some(update) = updates.next().await {
+                if update.changes.iter().any(has_left) {
+                    return Ok(());
+                }
+            }
+            Err("b has stopped".into())
         };
         tokio::time::timeout(Duration::from_secs(60), test).await?
     }
