@@ -37,7 +37,7 @@ pub trait Identity: Clone + Eq + fmt::Debug {
     ///
     /// The default calls [`renew`](Self::renew) at most [`RENEWALS_MAX`] times. **Unless the
     /// generation is a small counter, override it** to set the generation directly. Otherwise a
-    /// member stays out for good after a restart with a lower random generation, or with its start
+    /// member never rejoins after a restart with a lower random generation, or with its start
     /// time as the generation and a clock that is behind.
     fn outrank(&self, generation: u64) -> Option<Self> {
         let mut next = self.renew()?;

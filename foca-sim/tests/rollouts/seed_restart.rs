@@ -1,4 +1,4 @@
-//! How a cluster finds its only seed again, which knows of no other member when it starts.
+//! Rediscovery of the only seed, which knows of no other member when it restarts.
 
 use std::cell::Cell;
 use std::rc::Rc;
