@@ -8,7 +8,7 @@
 //! The application's candidate filter must not run under the node lock, so the work is split. The
 //! engine maintains everything that is independent of the filter ([`state`]), callers apply their
 //! filter to a snapshot ([`ranking`]), and the result goes back to the election's [`campaign`].
-//! `docs/PROTOCOL.md` has the rules.
+//! `docs/RULES.md` has the rules.
 
 use std::time::Duration;
 
