@@ -24,7 +24,7 @@ pub struct Check {
     /// that `quorum` relays fail to reach the target too. 3 to 100; 5 by default.
     ///
     /// The suspicion is gossiped two retries before the end, so that the target can refute it.
-    /// Without a quorum, the target is suspected after `2 * rounds` retries. If no relay is
+    /// If too few relays agree, the target is suspected after `2 * rounds` retries. If no relay is
     /// available, it is suspected after `rounds - 2` retries. In these two cases the normal
     /// suspicion timeout follows.
     pub rounds: u8,

@@ -6,7 +6,7 @@
 //!               Indirect      relays are probing too, until the probe period ends
 //! Confirmation  Retry         direct and indirect probes repeat; nothing is gossiped yet
 //!               SuspectUntil  quorum reached: gossip the suspicion, allow two rounds to refute
-//!               Suspect       no quorum: gossip the suspicion with the normal timeout
+//!               Suspect       quorum missed: gossip the suspicion with the normal timeout
 //!               End           probing stops; `engine/declare_down.rs` handles the timeout
 //! ```
 //!

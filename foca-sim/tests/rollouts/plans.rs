@@ -45,7 +45,7 @@ impl Plan {
         }
     }
 
-    /// The table's exception: that seed is alone for a moment, and leads unless there is a quorum.
+    /// The table's exception: that seed is alone for a moment, and leads unless a quorum is set.
     fn restarts_the_only_seed(self) -> bool {
         self.rollout == Rollout::Restart && self.seeds == Seeds::Hosts(1)
     }

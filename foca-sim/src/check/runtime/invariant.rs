@@ -87,7 +87,7 @@ invariants! {
     /// members' faults last.
     Core => "core";
     /// While those faults last, exactly one candidate leads without interruption, or at least one
-    /// if the election requires no quorum.
+    /// if no quorum is set.
     Progress => "progress";
     /// Healthy members see each other's tag changes in time, even above the rate limit.
     Staleness => "staleness";
