@@ -83,7 +83,10 @@ macro_rules! counters {
         pub struct $name:ident {$(
             $(#[doc = $help:literal])+
             $(#[doc(alias = $alias:literal)])?
-            $(#[deprecated(note = $note:literal)])?
+            $(
+                #[doc(hidden)]
+                #[deprecated(note = $note:literal)]
+            )?
             pub $field:ident: $type:ty,
         )+}
     ) => {
@@ -91,7 +94,10 @@ macro_rules! counters {
         pub struct $name {$(
             $(#[doc = $help])+
             $(#[doc(alias = $alias)])?
-            $(#[deprecated(note = $note)])?
+            $(
+                #[doc(hidden)]
+                #[deprecated(note = $note)]
+            )?
             pub $field: $type,
         )+}
 

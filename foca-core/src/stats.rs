@@ -49,6 +49,7 @@ crate::reasons! {
 
 impl Reject {
     /// The rejection reasons that are unrelated to encryption.
+    #[doc(hidden)]
     #[deprecated(note = "use `Reject::all()`, which includes every reason")]
     pub const ALL: [Self; 11] = match Self::EVERY.first_chunk() {
         Some(earlier) => *earlier,
@@ -95,6 +96,7 @@ crate::counters! {
         /// Failed probes that skipped confirmation because `checks_max` was reached.
         pub checks_refused: u64,
         /// Always zero.
+        #[doc(hidden)]
         #[deprecated(note = "always zero")]
         pub suspects_asked: u64,
         /// Reports that a member is down that were treated as suspicions, to give that member time
@@ -103,6 +105,7 @@ crate::counters! {
         /// Number of times that another member's confirmation shortened a suspicion timeout.
         pub suspicions_confirmed: u64,
         /// Always zero.
+        #[doc(hidden)]
         #[deprecated(note = "always zero")]
         pub suspicions_repeated: u64,
         /// Lifeguard local health score, from 0 (healthy) to `detector.local_health.max`.
@@ -127,6 +130,7 @@ crate::counters! {
         /// of it.
         pub members_reminded: u64,
         /// Always zero.
+        #[doc(hidden)]
         #[deprecated(note = "always zero")]
         pub stalls: u64,
         /// Membership updates that changed a record.
@@ -183,6 +187,7 @@ crate::counters! {
         /// updates were already queued.
         pub compared_news_untold: u64,
         /// Always zero.
+        #[doc(hidden)]
         #[deprecated(note = "always zero")]
         pub news_known: u64,
         /// Gossip rounds delayed by `bytes_per_second_max`.

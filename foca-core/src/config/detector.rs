@@ -148,24 +148,31 @@ pub struct Detector {
     pub damping: Option<Damping>,
 
     /// Has no effect; kept for source compatibility.
+    #[doc(hidden)]
     #[deprecated(note = "has no effect")]
     pub late_answers: bool,
     /// Has no effect; kept for source compatibility.
+    #[doc(hidden)]
     #[deprecated(note = "has no effect")]
     pub own_question: bool,
     /// Has no effect; kept for source compatibility.
+    #[doc(hidden)]
     #[deprecated(note = "has no effect")]
     pub repeat_suspicions: bool,
     /// Has no effect; kept for source compatibility.
+    #[doc(hidden)]
     #[deprecated(note = "has no effect")]
     pub tell_suspects: bool,
     /// Has no effect; kept for source compatibility.
+    #[doc(hidden)]
     #[deprecated(note = "has no effect")]
     pub measured_rtt: bool,
     /// Has no effect; kept for source compatibility.
+    #[doc(hidden)]
     #[deprecated(note = "has no effect")]
     pub stalls: bool,
     /// Has no effect; kept for source compatibility.
+    #[doc(hidden)]
     #[deprecated(note = "has no effect")]
     pub tasks_hang: bool,
 }

@@ -228,6 +228,7 @@ where
     /// Without a holder, the store can only check `token <= $1`, which accepts two members with the
     /// same token. That happens in about one of 250,000 leader changes, or if they started in the
     /// same millisecond and never met.
+    #[doc(hidden)]
     #[deprecated(since = "0.1.4", note = "keep an `election`, and use `leadership`")]
     #[must_use]
     pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
@@ -242,6 +243,7 @@ where
     /// time plus a margin. While each token is rejected within a second of its first use, the
     /// margin doubles from four minutes to a day and a half. Tokens can thus get far ahead of the
     /// clock, and a restarted cluster then needs many rejections to catch up.
+    #[doc(hidden)]
     #[deprecated(since = "0.1.4", note = "use `Election::rejected` or its `step_down`")]
     pub fn step_down(&self) {
         self.elect(|election, context| {
