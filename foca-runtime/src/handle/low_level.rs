@@ -13,8 +13,8 @@ use crate::{Addressable, Ended, Events, Handle};
 
 /// # Low-level protocol access
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
-    /// Returns the records of the active peers, in no particular order. Unlike the usual
-    /// [`view`](Self::view), they exclude this node and have no metadata.
+    /// To list the members, use [`view`](Self::view). This method returns the protocol's records of
+    /// the active peers, in no particular order. They exclude this node and have no tags.
     #[must_use]
     pub fn members(&self) -> Vec<Member<I>> {
         self.with_node(|node| node.members().cloned().collect())
@@ -41,8 +41,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.with_node(|node| node.all_members().cloned().collect())
     }
 
-    /// Returns a stream of the protocol's events, which report every transition but no metadata.
-    /// Most applications use [`watch`](Self::watch) instead.
+    /// For membership changes, use [`watch`](Self::watch), and for user events,
+    /// [`user_events`](Self::user_events). This method returns a stream of the protocol's events,
+    /// which report every transition but no metadata.
     ///
     /// All streams of a node share one queue, so each event goes to only one of them.
     #[must_use]
@@ -56,8 +57,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.shared().events.with(EventQueue::pop)
     }
 
-    /// Sends one join request to an address, without retrying. Seeds are retried: pass them to
-    /// [`Addresses::seeds`](crate::Addresses::seeds), or later to [`add_seeds`](Self::add_seeds).
+    /// To join a cluster, use [`add_seeds`](Self::add_seeds), or at startup
+    /// [`Addresses::seeds`](crate::Addresses::seeds). Seeds are retried, whereas this method sends
+    /// a single join request to an address.
     ///
     /// # Errors
     ///
@@ -88,8 +90,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Starts a graceful leave, and keeps the driver running. To exit, use
-    /// [`leave_gracefully`](Self::leave_gracefully) instead.
+    /// To exit, use [`leave_gracefully`](Self::leave_gracefully). This method only starts a
+    /// graceful leave: it does not wait, and keeps the driver running.
     ///
     /// Recent user events and metadata are flushed first, for at most two probe periods.
     /// [`left`](Self::left) and `Event::Left` report when the leave notice has been sent. Call
