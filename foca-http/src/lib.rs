@@ -22,7 +22,7 @@ pub use body::{Body, json};
 pub use compat::*;
 pub use error::Problem;
 pub use filter::{Filter, FilterError};
-// Only for foca-agent.
+// Only for foca-agent. It must stay, because a released agent uses it in any later foca-http.
 #[doc(hidden)]
 pub use history::state_events::EventSink;
 pub use json::to_json;

@@ -54,6 +54,7 @@ pub use handle::query::{Queries, Query};
 pub use io::selection::Transports;
 pub use join::readiness::Readiness;
 pub use join::seed::{Seed, SeedStatus};
+// Only for foca-agent. It must stay, because a released agent uses it in any later runtime.
 #[doc(hidden)]
 pub use log_throttle::LogThrottle;
 pub use node::faults::Fault;
