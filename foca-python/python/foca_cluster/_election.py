@@ -62,7 +62,8 @@ class BaseElection:
     def leader(self) -> Member | None:
         """The current leader as this member sees it.
 
-        ``None`` during a handover, without a quorum, or while this member is not ready.
+        ``None`` during a handover, while fewer candidates than the quorum are reachable, or while
+        this member is not ready.
         """
         raw = self._native.leader()
         return None if raw is None else Member(*raw)

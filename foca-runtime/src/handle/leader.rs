@@ -92,8 +92,9 @@ where
         self
     }
 
-    /// Returns the current leader as seen by this node. Returns `None` during a handover, without a
-    /// quorum, or while this node is not [ready](Handle::ready).
+    /// Returns the current leader as seen by this node. Returns `None` during a handover, while
+    /// fewer candidates than the [`quorum`](Self::quorum) are reachable, or while this node is not
+    /// [ready](Handle::ready).
     #[must_use]
     pub fn leader(&self) -> Option<MemberView<I>> {
         self.evaluate().0
@@ -223,7 +224,7 @@ where
     }
 
     /// Returns the fencing token if this node leads the given candidates, in an
-    /// [`election`](Self::election) without a quorum.
+    /// [`election`](Self::election) that sets no quorum.
     ///
     /// Without a holder, the store can only check `token <= $1`, which accepts two members with the
     /// same token. That happens in about one of 250,000 leader changes, or if they started in the
