@@ -129,12 +129,12 @@ async def events(seconds: float) -> None:
 async def tags(seconds: float) -> None:
     async def read() -> None:
         async for change in reader.watch():
-            if sent := change.member.meta.get("sent"):
+            if sent := change.member.tags.get("sent"):
                 row.record(float(sent))
 
     async def send() -> None:
         while True:
-            sender.set_meta({"sent": str(perf_counter())})
+            sender.set_tags({"sent": str(perf_counter())})
             await asyncio.sleep(PAUSE)
 
     async with cluster() as (sender, reader, _):

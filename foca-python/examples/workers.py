@@ -15,8 +15,8 @@ from foca_cluster import Member, Node
 
 def join() -> Node:
     """Join the other workers on this host."""
-    meta = {"role": "worker"}
-    return foca_cluster.join("127.0.0.1:0", folder="workers.members", cluster="workers", meta=meta)
+    tags = {"role": "worker"}
+    return foca_cluster.join("127.0.0.1:0", folder="workers.members", cluster="workers", tags=tags)
 
 
 async def work(node: Node) -> None:

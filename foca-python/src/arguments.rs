@@ -64,7 +64,7 @@ pub(crate) fn start_error(error: io::Error) -> PyErr {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
     match cause {
         Some(StartError::Secret(problem)) => PyValueError::new_err(format!("secret: {problem}")),
-        Some(StartError::Meta(problem)) => PyValueError::new_err(format!("meta: {problem}")),
+        Some(StartError::Meta(problem)) => PyValueError::new_err(format!("tags: {problem}")),
         _ => error.into(),
     }
 }

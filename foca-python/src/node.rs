@@ -45,7 +45,7 @@ const DEFUNCT: &str = "this node is defunct: another process uses or spoofs its 
 fn meta_error(error: MetaError) -> PyErr {
     match error == MetaError::Stopped {
         true => EndedError::new_err(error.to_string()),
-        false => PyValueError::new_err(format!("meta: {error}")),
+        false => PyValueError::new_err(format!("tags: {error}")),
     }
 }
 

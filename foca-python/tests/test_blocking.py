@@ -88,7 +88,7 @@ def test_failed_join_is_logged_on_both_sides(caplog: pytest.LogCaptureFixture) -
 def test_election_without_candidates_is_logged(
     caplog: pytest.LogCaptureFixture, *, is_waiting: bool
 ) -> None:
-    with blocking.join(ANY, profile="fast", meta={"role": "worker"}) as node:
+    with blocking.join(ANY, profile="fast", tags={"role": "worker"}) as node:
         election = node.election(role="wroker")
         deadline = time.monotonic() + 10
         while "too few active members" not in caplog.text:

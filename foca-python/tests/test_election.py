@@ -12,15 +12,15 @@ WORKER = {"role": "worker"}
 
 
 def test_leader_is_named_outbids_the_store_and_hands_over() -> None:
-    with blocking.join(ANY, profile="local", meta=WORKER) as first:
+    with blocking.join(ANY, profile="local", tags=WORKER) as first:
         senior = first.election(role="worker")
         term = senior.elected(timeout=20)
         assert term.holder == f"{first.addr}#{first.members[0].generation}"
-        with blocking.join(ANY, seeds=[first.addr], profile="local", meta=WORKER) as second:
+        with blocking.join(ANY, seeds=[first.addr], profile="local", tags=WORKER) as second:
             junior = second.election(role="worker")
             junior.changed(timeout=20)
             assert junior.leader is not None
-            assert (junior.leader.addr, junior.leader.meta) == (first.addr, WORKER)
+            assert (junior.leader.addr, junior.leader.tags) == (first.addr, WORKER)
             assert junior.leadership is None
             with pytest.raises(TimeoutError, match="no change"):
                 junior.changed(timeout=0.1)
@@ -40,11 +40,11 @@ def test_leader_is_named_outbids_the_store_and_hands_over() -> None:
 
 def test_quorum_is_awaited_and_lost_in_asyncio() -> None:
     async def main() -> None:
-        async with foca_cluster.join(ANY, profile="local", meta=WORKER) as first:
+        async with foca_cluster.join(ANY, profile="local", tags=WORKER) as first:
             election = first.election(role="worker", quorum=2)
             with pytest.raises(TimeoutError, match=r"not elected.*1 members.*the quorum is 2"):
                 await election.elected(timeout=2.5)
-            async with foca_cluster.join(ANY, seeds=[first.addr], profile="local", meta=WORKER):
+            async with foca_cluster.join(ANY, seeds=[first.addr], profile="local", tags=WORKER):
                 await election.changed(timeout=20)
                 assert await election.elected(timeout=0) == election.leadership
             await election.changed(timeout=20)
@@ -61,8 +61,8 @@ def test_only_a_candidate_in_two_elections_is_warned(caplog: pytest.LogCaptureFi
         return sum("share one rank" in record.getMessage() for record in caplog.records)
 
     with (
-        blocking.join(ANY, profile="local", meta=WORKER) as replacing,
-        blocking.join(ANY, profile="local", meta=WORKER) as keeping,
+        blocking.join(ANY, profile="local", tags=WORKER) as replacing,
+        blocking.join(ANY, profile="local", tags=WORKER) as keeping,
     ):
         for tags in (WORKER, {}):
             election = replacing.election(**tags)

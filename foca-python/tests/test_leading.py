@@ -13,7 +13,7 @@ pytestmark = pytest.mark.filterwarnings("error")
 
 
 def worker(*seeds: str) -> blocking.Node:
-    return blocking.join(ANY, seeds=seeds, profile="local", meta={"role": "worker"})
+    return blocking.join(ANY, seeds=seeds, profile="local", tags={"role": "worker"})
 
 
 def leader(nodes: list[blocking.Node]) -> tuple[blocking.Node, int]:
@@ -31,7 +31,7 @@ def leader(nodes: list[blocking.Node]) -> tuple[blocking.Node, int]:
 def test_oldest_worker_leads_until_it_steps_down() -> None:
     # The oldest member is not a candidate.
     with (
-        blocking.join(ANY, profile="local", meta={"role": "web"}) as web,
+        blocking.join(ANY, profile="local", tags={"role": "web"}) as web,
         worker(web.addr) as one,
         worker(web.addr) as two,
     ):

@@ -13,9 +13,9 @@ ANY = "127.0.0.1:0"
 
 
 def test_event_before_a_leave_arrives() -> None:
-    with blocking.join(ANY, profile="local", meta={}) as staying:
+    with blocking.join(ANY, profile="local", tags={}) as staying:
         events = staying.events(timeout=20)
-        leaving = blocking.join(ANY, seeds=[staying.addr], profile="local", meta={})
+        leaving = blocking.join(ANY, seeds=[staying.addr], profile="local", tags={})
         leaving.ready(timeout=20)
         leaving.send_event("deploy", "v2")
         assert leaving.leave() is True
@@ -27,8 +27,8 @@ def test_event_before_a_leave_arrives() -> None:
 def test_failed_flush_is_reported(
     python: Callable[..., Program], caplog: pytest.LogCaptureFixture
 ) -> None:
-    node = blocking.join(ANY, profile="wan", meta={})
-    code = "node = blocking.join('127.0.0.1:0', seeds=sys.argv[1:], meta={}); node.ready()\n"
+    node = blocking.join(ANY, profile="wan", tags={})
+    code = "node = blocking.join('127.0.0.1:0', seeds=sys.argv[1:], tags={}); node.ready()\n"
     peer = python(code + "print(flush=True); os.kill(os.getpid(), signal.SIGSTOP)", node.addr)
     assert peer.stdout is not None
     peer.stdout.readline()

@@ -48,8 +48,8 @@ def test_task_that_joined_an_election_steps_down_and_restarts(
     runs: list[str] = []
 
     def join() -> Node:
-        meta = {"role": "worker"}
-        node = foca_cluster.join("127.0.0.1:0", seeds=seeds[:1], profile="local", meta=meta)
+        tags = {"role": "worker"}
+        node = foca_cluster.join("127.0.0.1:0", seeds=seeds[:1], profile="local", tags=tags)
         seeds.append(node.addr)
         return node
 

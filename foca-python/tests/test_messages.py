@@ -105,4 +105,4 @@ def test_queries_in_threads() -> None:
     with pytest.raises(EndedError):
         node.send_event("late")
     with pytest.raises(EndedError):
-        node.set_meta({})
+        node.set_tags({})

@@ -10,30 +10,30 @@ from conftest import Program
 from foca_cluster import Change, Member, blocking
 
 
-def wait_for(node: blocking.Node, addr: str, meta: dict[str, str]) -> None:
+def wait_for(node: blocking.Node, addr: str, tags: dict[str, str]) -> None:
     """Wait until the node knows this metadata of a member."""
     for change in node.watch(timeout=20):
         assert change is not None, node.members
-        if change.member.addr == addr and change.member.meta == meta:
+        if change.member.addr == addr and change.member.tags == tags:
             return
 
 
 def test_metadata_is_replicated() -> None:
-    with blocking.join("127.0.0.1:0", profile="local", meta={"zone": "a"}) as one:
-        assert one.members[0].meta == {"zone": "a"}
-        with blocking.join("127.0.0.1:0", seeds=[one.addr], profile="local", meta={}) as other:
+    with blocking.join("127.0.0.1:0", profile="local", tags={"zone": "a"}) as one:
+        assert one.members[0].tags == {"zone": "a"}
+        with blocking.join("127.0.0.1:0", seeds=[one.addr], profile="local", tags={}) as other:
             wait_for(other, one.addr, {"zone": "a"})
-            one.set_meta({"zone": "b", "load": "0.7"})
+            one.set_tags({"zone": "b", "load": "0.7"})
             wait_for(other, one.addr, {"zone": "b", "load": "0.7"})
-            other.set_meta({"é": "ü"})
+            other.set_tags({"é": "ü"})
             wait_for(one, other.addr, {"é": "ü"})
 
 
 def test_name_stays_when_metadata_changes() -> None:
     with blocking.join("127.0.0.1:0", profile="local", name="cache-2") as node:
         assert node.members[0].name == "cache-2"
-        node.set_meta({"zone": "b"})
-        assert node.members[0].meta == {"name": "cache-2", "zone": "b"}
+        node.set_tags({"zone": "b"})
+        assert node.members[0].tags == {"name": "cache-2", "zone": "b"}
     with pytest.raises(TypeError, match="name must be text"):
         blocking.join("127.0.0.1:0", name=7)  # type: ignore[arg-type]
 
@@ -43,34 +43,37 @@ def test_changes_of_metadata_are_reported() -> None:
         async with foca_cluster.join("127.0.0.1:0", profile="local") as node:
             changes = node.watch()
             seen = [await anext(changes)]
-            node.set_meta({"zone": "a"})
+            node.set_tags({"zone": "a"})
             seen.append(await asyncio.wait_for(anext(changes), 10))
             return seen
 
     first, second = asyncio.run(kinds())
-    assert (first.kind, first.member.meta) == ("up", {})
-    assert (second.kind, second.member.meta) == ("changed", {"zone": "a"})
+    assert (first.kind, first.member.tags) == ("up", {})
+    assert (second.kind, second.member.tags) == ("changed", {"zone": "a"})
     assert hash(second.member) == hash(first.member)
 
 
 def test_agents_show_metadata_as_tags(agent: str, run: Callable[..., Program]) -> None:
-    with blocking.join("127.0.0.1:0", profile="local", meta={}) as node:
+    with blocking.join("127.0.0.1:0", profile="local", tags={}) as node:
         run(agent, "run", "127.0.0.1:0", "--profile", "local", "-a", node.addr, "--tag", "zone=c")
         (other,) = (peer for peer in node.wait_for_members(2, timeout=10) if not peer.is_me)
         wait_for(node, other.addr, {"zone": "c"})
 
 
 def test_invalid_metadata_is_rejected() -> None:
-    with pytest.raises(TypeError, match=r"text to text.*\('load', 0\.7\)"):
-        blocking.join("127.0.0.1:0", meta={"load": 0.7})  # type: ignore[dict-item]
-    with pytest.raises(ValueError, match="65,535 bytes"):
-        blocking.join("127.0.0.1:0", meta={"x": "x" * 70_000})
-    with blocking.join("127.0.0.1:0") as node, pytest.raises(ValueError, match="65,535 bytes"):
-        node.set_meta({"x": "x" * 70_000})
+    with pytest.raises(TypeError, match=r"^tags must map text to text.*\('load', 0\.7\)"):
+        blocking.join("127.0.0.1:0", tags={"load": 0.7})  # type: ignore[dict-item]
+    with pytest.raises(ValueError, match=r"^tags: .*65,535 bytes"):
+        blocking.join("127.0.0.1:0", tags={"x": "x" * 70_000})
+    with (
+        blocking.join("127.0.0.1:0") as node,
+        pytest.raises(ValueError, match=r"^tags: .*65,535 bytes"),
+    ):
+        node.set_tags({"x": "x" * 70_000})
 
 
 def test_single_tags_change_without_the_others() -> None:
-    with blocking.join("127.0.0.1:0", meta={"zone": "a", "role": "web"}) as node:
+    with blocking.join("127.0.0.1:0", tags={"zone": "a", "role": "web"}) as node:
         node.set_tag("load", "7")
         node.remove_tag("zone")
         node.remove_tag("unset")
@@ -78,22 +81,22 @@ def test_single_tags_change_without_the_others() -> None:
             node.set_tag("load", 8)  # type: ignore[arg-type]
         with pytest.raises(ValueError, match="65,535 bytes"):
             node.set_tag("load", "x" * 70_000)
-        assert node.members[0].meta == {"load": "7", "role": "web"}
+        assert node.members[0].tags == {"load": "7", "role": "web"}
 
 
 def test_reader_has_the_tags_when_it_is_ready() -> None:
     with (
-        blocking.join("127.0.0.1:0", profile="local", meta={"zone": "a"}) as one,
+        blocking.join("127.0.0.1:0", profile="local", tags={"zone": "a"}) as one,
         blocking.join("127.0.0.1:0", seeds=[one.addr], profile="local") as reader,
     ):
         reader.ready(timeout=20)
-        assert [peer.meta for peer in reader.members if not peer.is_me] == [{"zone": "a"}]
+        assert [peer.tags for peer in reader.members if not peer.is_me] == [{"zone": "a"}]
 
 
 def test_node_without_metadata_sends_none() -> None:
     assert Member("a:1") == Member("a:1", 0, "alive", False, {})
     with (
-        blocking.join("127.0.0.1:0", profile="local", meta={"zone": "a"}) as one,
+        blocking.join("127.0.0.1:0", profile="local", tags={"zone": "a"}) as one,
         blocking.join("127.0.0.1:0", seeds=[one.addr], profile="local", receive_meta=False) as node,
     ):
         node.wait_for_members(2, timeout=10)
@@ -102,7 +105,7 @@ def test_node_without_metadata_sends_none() -> None:
 
 
 def test_several_tags_change_together_or_not_at_all() -> None:
-    with blocking.join("127.0.0.1:0", meta={"zone": "a", "role": "web"}) as node:
+    with blocking.join("127.0.0.1:0", tags={"zone": "a", "role": "web"}) as node:
         node.update_tags({"load": "7", "role": "db", "zone": None, "unset": None})
         with pytest.raises(TypeError, match="text to text"):
             node.update_tags({"role": None, "load": 8})  # type: ignore[dict-item]
@@ -110,4 +113,26 @@ def test_several_tags_change_together_or_not_at_all() -> None:
             node.update_tags({"role": None, "load": "x" * 70_000})
         with pytest.raises(TypeError, match="must be a mapping"):
             node.update_tags(["ab"])  # type: ignore[arg-type]
-        assert node.members[0].meta == {"load": "7", "role": "db"}
+        assert node.members[0].tags == {"load": "7", "role": "db"}
+
+
+def test_member_is_built_shown_and_matched_by_its_tags() -> None:
+    member = Member("a:1", tags={"zone": "a"})
+    assert member == Member("a:1", 0, "alive", False, {"zone": "a"})
+    assert member != Member("a:1")
+    assert repr(member) == (
+        "Member(addr='a:1', generation=0, state='alive', is_me=False, tags={'zone': 'a'})"
+    )
+    match member:
+        case Member(tags={"zone": zone}):
+            assert zone == "a"
+        case _:
+            pytest.fail("no match")
+
+
+@pytest.mark.parametrize("key", ["tags", "meta"])
+def test_filters_accept_a_tag_named_like_an_argument(key: str) -> None:
+    with blocking.join("127.0.0.1:0", profile="local", tags={key: "a"}) as node:
+        assert node.ring(**{key: "a"}).owners("key", 1) == list(node.members)
+        assert node.ring(**{key: "b"}).owners("key", 1) == []
+        node.election(**{key: "a"}).elected(timeout=20)

@@ -14,7 +14,7 @@ ANY = "127.0.0.1:0"
 
 
 def join(*seeds: str, **arguments: float) -> blocking.Node:
-    return blocking.join(ANY, seeds=seeds, profile="local", meta={}, **arguments)
+    return blocking.join(ANY, seeds=seeds, profile="local", tags={}, **arguments)
 
 
 def test_ready_returns_the_members() -> None:

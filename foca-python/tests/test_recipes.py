@@ -11,7 +11,7 @@ PAGE = Path(__file__).parents[2] / "docs/RECIPES.md"
 
 
 def join(role: str, *seeds: str) -> foca_cluster.Node:
-    return foca_cluster.join("127.0.0.1:0", seeds=seeds, profile="local", meta={"role": role})
+    return foca_cluster.join("127.0.0.1:0", seeds=seeds, profile="local", tags={"role": role})
 
 
 async def until(condition: Callable[[], bool]) -> None:

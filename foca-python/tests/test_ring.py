@@ -11,11 +11,11 @@ GOLDEN = Path(__file__).parents[2] / "foca-ring/tests/golden.txt"
 
 def test_owners_match_the_golden_file() -> None:
     members, expected = GOLDEN.read_text().split("\n\n")
-    meta = [
+    members = [
         dict(zip(("name", "zone", "weight"), line.split(), strict=True))
         for line in members.splitlines()
     ]
-    ring = Ring(_native.Ring({f"10.0.0.{host}:7000": tags for host, tags in enumerate(meta)}))
+    ring = Ring(_native.Ring({f"10.0.0.{host}:7000": tags for host, tags in enumerate(members)}))
     owners = [
         "".join(member.name for member in ring.owners(f"user:{number}", 3))
         for number in range(10_000)
@@ -26,15 +26,15 @@ def test_owners_match_the_golden_file() -> None:
 
 def test_members_agree_on_owners_and_on_what_moves() -> None:
     def cache(name: str, *seeds: str) -> blocking.Node:
-        meta = {"role": "cache", "zone": name}
+        tags = {"role": "cache", "zone": name}
         return blocking.join(
-            ANY, seeds=seeds, profile="local", name=name, meta=meta, retain_departed=60
+            ANY, seeds=seeds, profile="local", name=name, tags=tags, retain_departed=60
         )
 
     keys = [f"user:{number}" for number in range(100)]
     with (
         cache("a") as one,
-        blocking.join(ANY, seeds=[one.addr], profile="local", meta={}, retain_departed=60) as web,
+        blocking.join(ANY, seeds=[one.addr], profile="local", tags={}, retain_departed=60) as web,
     ):
         web.ready(timeout=20)
         before = web.ring(role="cache")

@@ -55,11 +55,12 @@ def join(
     probe_interval: float | None = None,
     datagram_size: int | None = None,
     name: str | None = None,
-    meta: Mapping[str, str] | None = None,
+    tags: Mapping[str, str] | None = None,
     receive_meta: bool = True,
     join_timeout: float | None = None,
     retain_departed: float = 0,
-    # Deprecated aliases of the two arguments above.
+    # Deprecated aliases.
+    meta: Mapping[str, str] | None = None,
     patience: float | None = None,
     keep_gone: float = 0,
 ) -> Node:
@@ -103,15 +104,16 @@ def join(
         datagram_size: the largest UDP payload to send or accept, from 1172 to 9000 bytes.
             Defaults to 1232.
         name: a unique name that is stable across restarts, such as the pod's host name.
-        meta: metadata to replicate to all current and future members, such as ``{"zone": "a"}``.
+        tags: the tags to replicate to all current and future members, such as ``{"zone": "a"}``.
             The key ``name`` is the member name, so give a group of replicas another key.
-        receive_meta: whether to receive the metadata of peers even without ``name`` and ``meta``.
+        receive_meta: whether to receive the tags of peers even without ``name`` and ``tags``.
             Pass ``False`` to save that traffic and memory.
         join_timeout: seconds to wait for a seed before the node logs a warning and becomes
             ready on its own; see ``ready``. Defaults to 10, or to 1 with ``folder``.
         retain_departed: seconds for which a departed member stays in ``gone``, so that the
             application can wait for it to restart. It keeps its keys in a ring meanwhile, so with
             rings use this only if names return, as in a StatefulSet but not in a Deployment.
+        meta: deprecated alias of ``tags``.
         patience: deprecated alias of ``join_timeout``.
         keep_gone: deprecated alias of ``retain_departed``.
 
@@ -138,7 +140,7 @@ def join(
         probe_interval=probe_interval,
         datagram_size=datagram_size,
         name=name,
-        meta=meta,
+        tags=_compat.tags_or_meta(tags, meta),
         receive_meta=receive_meta,
         join_timeout=join_timeout,
         retain_departed=retain_departed,
@@ -163,7 +165,7 @@ class Node(RunningNode):
         await self.leave()
 
     async def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
-        """Flush events and metadata, leave and stop, within ``timeout`` seconds.
+        """Flush events and tags, leave and stop, within ``timeout`` seconds.
 
         Return whether the peers acknowledged the flushed data and the leave notice was sent. A
         failed flush is also logged as a warning. The port is released on return.
@@ -244,7 +246,7 @@ class Node(RunningNode):
         return ordered
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
-        """Join the election among the members that have all these tags in ``meta``.
+        """Join the election among the members that have all these tags.
 
         Make each member a candidate in one election, keep the result, and let that leader run all
         the jobs. Disjoint elections, such as one per zone, and observing others are supported too.

@@ -5,9 +5,22 @@ They emit no ``DeprecationWarning``, which would break applications that run wit
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import TypeVar
+
 from ._native import Query
 
 Question = Query
+
+Tags = TypeVar("Tags", bound=Mapping[str, str])
+
+
+def tags_or_meta(tags: Tags | None, meta: Tags | None) -> Tags | None:
+    """Merge the deprecated keyword argument ``meta`` into ``tags``."""
+    if tags is not None and meta is not None:
+        msg = "meta is a deprecated alias of tags: pass only tags"
+        raise TypeError(msg)
+    return meta if tags is None else tags
 
 
 def join_timeouts(

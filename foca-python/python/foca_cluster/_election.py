@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from . import _native
 from ._members import Member
-from ._running import LEFT_MESSAGE, RunningNode, checked_meta
+from ._running import LEFT_MESSAGE, RunningNode, checked_tags
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -51,8 +51,8 @@ class BaseElection:
             raise ValueError(msg)
         # Keep the node alive: it leaves the cluster when it is garbage collected.
         self._node = node
-        self._native = node._native.election(checked_meta(tags), quorum)
-        self._tags = checked_meta(tags)
+        self._native = node._native.election(checked_tags(tags), quorum)
+        self._tags = checked_tags(tags)
         self._quorum = quorum
         self._seen: tuple[tuple[str, int] | None, Leadership | None] = (None, None)
         if on_join := ON_JOIN.get(None):
@@ -102,7 +102,7 @@ class BaseElection:
     def _timeout_error(self, what: str, timeout: float | None) -> TimeoutError:
         """Build a timeout error that describes the state of the election."""
         tags = self._tags.items()
-        candidates = sum(tags <= member.meta.items() for member in self._node.members)
+        candidates = sum(tags <= member.tags.items() for member in self._node.members)
         leader = self.leader
         state = self._node.not_ready or (
             f"the leader is {leader.addr}"

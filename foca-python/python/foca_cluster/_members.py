@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
+from . import _compat
+
 State = Literal["alive", "suspect", "down", "left"]
 Kind = Literal["up", "suspect", "alive", "down", "left", "restarted", "changed", "forgotten"]
 
@@ -25,16 +27,48 @@ class Member:
     is_me: bool = False
     """Whether this is the local node."""
 
+    # The field keeps its released name, because pickles and serialized members contain it.
     meta: dict[str, str] = field(default_factory=dict, hash=False)
-    """The member's metadata: its ``meta`` argument, or an agent's tags.
 
-    Empty until it arrives, a fraction of a second after the member becomes active.
-    """
+    def __init__(
+        self,
+        addr: str,
+        generation: int = 0,
+        state: State = "alive",
+        is_me: bool = False,
+        tags: dict[str, str] | None = None,
+        *,
+        meta: dict[str, str] | None = None,
+    ) -> None:
+        """Create a member, for example for a test."""
+        tags = _compat.tags_or_meta(tags, meta)
+        # The class is frozen, so assignments would fail.
+        object.__setattr__(self, "addr", addr)
+        object.__setattr__(self, "generation", generation)
+        object.__setattr__(self, "state", state)
+        object.__setattr__(self, "is_me", is_me)
+        object.__setattr__(self, "meta", {} if tags is None else tags)
+
+    def __repr__(self) -> str:
+        """Return the call that creates this member."""
+        return (
+            f"{type(self).__qualname__}(addr={self.addr!r}, generation={self.generation!r}, "
+            f"state={self.state!r}, is_me={self.is_me!r}, tags={self.tags!r})"
+        )
+
+    @property
+    def tags(self) -> dict[str, str]:
+        """The member's tags.
+
+        Empty until they arrive, a fraction of a second after the member becomes active.
+        ``dataclasses.asdict`` and ``dataclasses.replace`` know them as ``meta``.
+        """
+        return self.meta
 
     @property
     def name(self) -> str:
-        """The member's name, also found in ``meta``, or an empty string."""
-        return self.meta.get("name", "")
+        """The member's name, also found in ``tags``, or an empty string."""
+        return self.tags.get("name", "")
 
     @property
     def host(self) -> str:
@@ -60,7 +94,7 @@ class Change:
     - ``"down"``: the suspicion timed out; it crashed or is unreachable
     - ``"left"``: it left gracefully
     - ``"restarted"``: a new process took over its address; ``"up"`` follows for that process
-    - ``"changed"``: its metadata arrived or changed
+    - ``"changed"``: its tags arrived or changed
     - ``"forgotten"``: it was removed from ``node.gone`` without having returned
     """
 

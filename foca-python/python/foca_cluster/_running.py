@@ -61,7 +61,7 @@ def start(
     probe_interval: float | None,
     datagram_size: int | None,
     name: str | None,
-    meta: Mapping[str, str] | None,
+    tags: Mapping[str, str] | None,
     receive_meta: bool,
     join_timeout: float | None,
     retain_departed: float,
@@ -90,7 +90,7 @@ def start(
             "probe_interval": probe_interval,
             "datagram_size": datagram_size,
             "name": name,
-            "meta": None if meta is None else checked_meta(meta),
+            "meta": None if tags is None else checked_tags(tags),
             "receive_meta": receive_meta,
             "join_timeout": join_timeout,
             "retain_departed": retain_departed,
@@ -112,12 +112,12 @@ def _checked_seeds(seeds: Iterable[str]) -> list[str]:
     return list(seeds)
 
 
-def checked_meta(meta: Mapping[str, str]) -> dict[str, str]:
-    """Return a copy of ``meta``, checking that all keys and values are strings."""
-    checked = dict(meta)
+def checked_tags(tags: Mapping[str, str]) -> dict[str, str]:
+    """Return a copy of ``tags``, checking that all keys and values are strings."""
+    checked = dict(tags)
     for pair in checked.items():
         if not all(isinstance(part, str) for part in pair):
-            msg = f'meta must map text to text, such as {{"zone": "a"}}, not {pair!r}'
+            msg = f'tags must map text to text, such as {{"zone": "a"}}, not {pair!r}'
             raise TypeError(msg)
     return checked
 
@@ -169,7 +169,7 @@ class RunningNode:
 
     @property
     def gone(self) -> tuple[Member, ...]:
-        """The departed members, with their last metadata, sorted by address.
+        """The departed members, with their last tags, sorted by address.
 
         Their ``state`` is ``"down"`` or ``"left"``. Each is kept for ``retain_departed``
         seconds, or until it returns.
@@ -208,10 +208,10 @@ class RunningNode:
         self._native.add_seeds(_checked_seeds(seeds))
 
     def ring(self, /, **tags: str) -> Ring:
-        """Return the hash ring of the members that have all these tags in ``meta``.
+        """Return the hash ring of the members that have all these tags.
 
         Nodes with the same member list compute the same owners, in Python and in Rust. Keys are
-        assigned by member ``name``, or by address for unnamed members. In ``meta``, ``zone``
+        assigned by member ``name``, or by address for unnamed members. The tag ``zone``
         spreads replicas and ``weight`` sets a member's share of the keys. A member in ``gone``
         keeps its keys but is not returned as an owner.
 
@@ -222,7 +222,7 @@ class RunningNode:
             EndedError: if the node stopped because of an error.
 
         """
-        return Ring(self._native.ring(checked_meta(tags)))
+        return Ring(self._native.ring(checked_tags(tags)))
 
     def rtt(self, member: Member | str) -> float | None:
         """Return the estimated round-trip time to a member in seconds, without waiting.
@@ -240,7 +240,7 @@ class RunningNode:
 
         Deprecated: keep the result of ``election``, and read its ``leadership`` before every job.
         """
-        return self._native.leading(checked_meta(tags))
+        return self._native.leading(checked_tags(tags))
 
     def step_down(self) -> None:
         """Report that the store rejected the token of ``leading``, and let the next candidate lead.
@@ -250,8 +250,8 @@ class RunningNode:
         """
         self._native.step_down()
 
-    def set_meta(self, meta: Mapping[str, str]) -> None:
-        """Replace this node's metadata.
+    def set_tags(self, tags: Mapping[str, str]) -> None:
+        """Replace this node's tags.
 
         Updates are coalesced: peers receive the latest value and may skip earlier ones.
 
@@ -261,23 +261,27 @@ class RunningNode:
 
         Raises:
             TypeError: if a key or a value is not a string.
-            ValueError: if the metadata exceeds 65,535 bytes.
+            ValueError: if the tags exceed 65,535 bytes.
             EndedError: if the node has stopped.
 
         """
-        self._native.set_meta(checked_meta(meta))
+        self._native.set_meta(checked_tags(tags))
+
+    def set_meta(self, meta: Mapping[str, str]) -> None:
+        """Call ``set_tags``, of which this is a deprecated alias."""
+        self.set_tags(meta)
 
     def set_tag(self, key: str, value: str) -> None:
-        """Set one key of this node's metadata, keeping the others.
+        """Set one tag of this node, keeping the others.
 
-        See ``set_meta`` for the errors, and for the key ``name``, which is the member name.
+        See ``set_tags`` for the errors, and for the key ``name``, which is the member name.
         """
-        self.update_tags(checked_meta({key: value}))
+        self.update_tags(checked_tags({key: value}))
 
     def remove_tag(self, key: str) -> None:
-        """Remove one key of this node's metadata, if it is set.
+        """Remove one tag of this node, if it is set.
 
-        See ``set_meta`` for the errors, and for the key ``name``, which is the member name.
+        See ``set_tags`` for the errors, and for the key ``name``, which is the member name.
         """
         self.update_tags({key: None})
 
@@ -285,13 +289,13 @@ class RunningNode:
         """Set the keys with a value and remove those with ``None``, atomically, keeping the others.
 
         Every call of a setter encodes all keys, so one call is also cheaper than several. See
-        ``set_meta`` for the errors, and for the key ``name``, which is the member name.
+        ``set_tags`` for the errors, and for the key ``name``, which is the member name.
         """
         if not isinstance(changes, Mapping):
             msg = f'changes must be a mapping, such as {{"zone": "a"}}, not {changes!r}'
             raise TypeError(msg)
         changes = dict(changes)
-        checked_meta({key: "" if value is None else value for key, value in changes.items()})
+        checked_tags({key: "" if value is None else value for key, value in changes.items()})
         self._native.update_tags(changes)
 
     def send_event(self, name: str, payload: bytes | str = b"") -> None:

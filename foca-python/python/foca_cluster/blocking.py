@@ -59,11 +59,12 @@ def join(
     probe_interval: float | None = None,
     datagram_size: int | None = None,
     name: str | None = None,
-    meta: Mapping[str, str] | None = None,
+    tags: Mapping[str, str] | None = None,
     receive_meta: bool = True,
     join_timeout: float | None = None,
     retain_departed: float = 0,
-    # Deprecated aliases of the two arguments above.
+    # Deprecated aliases.
+    meta: Mapping[str, str] | None = None,
     patience: float | None = None,
     keep_gone: float = 0,
 ) -> Node:
@@ -88,7 +89,7 @@ def join(
         probe_interval=probe_interval,
         datagram_size=datagram_size,
         name=name,
-        meta=meta,
+        tags=_compat.tags_or_meta(tags, meta),
         receive_meta=receive_meta,
         join_timeout=join_timeout,
         retain_departed=retain_departed,
@@ -113,7 +114,7 @@ class Node(RunningNode):
         self.leave()
 
     def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
-        """Flush events and metadata, leave and stop, within ``timeout`` seconds.
+        """Flush events and tags, leave and stop, within ``timeout`` seconds.
 
         Return whether the peers acknowledged the flushed data and the leave notice was sent. A
         failed flush is also logged as a warning. The port is released on return.
@@ -191,7 +192,7 @@ class Node(RunningNode):
         return ordered
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
-        """Join the election among the members that have all these tags in ``meta``.
+        """Join the election among the members that have all these tags.
 
         ``foca_cluster.Node.election`` has the details.
         """
