@@ -96,8 +96,12 @@ async fn start(role: &str, seed: Option<&Handle>) -> Result<Handle> {
 fn page_shows_this_code() {
     let page = include_str!("../../../docs/RECIPES.md");
     let blocks = Vec::from_iter(page.split("```").filter_map(|b| b.strip_prefix("rust\n")));
-    assert_eq!(blocks.len(), 5);
-    let sources = [include_str!("recipes.rs"), include_str!("../src/client.rs")];
+    assert_eq!(blocks.len(), 6);
+    let sources = [
+        include_str!("recipes.rs"),
+        include_str!("../src/client.rs"),
+        include_str!("../../../foca-agent/tests/agent/embedded.rs"),
+    ];
     for block in blocks {
         assert!(sources.iter().any(|code| code.contains(block)), "{block}");
     }

@@ -29,6 +29,9 @@ const GRACE: Duration = Duration::from_secs(3);
 /// Timeout for connecting to each socket while looking for agents.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_millis(100);
 
+const READ_ONLY: &str = "this node is read-only, because it is embedded in an application; it \
+    supports only `members`, `log`, `wait`, and `info` without a member";
+
 /// A client for the control socket of one agent.
 pub(crate) struct Agent {
     path: PathBuf,
@@ -130,6 +133,10 @@ impl Agent {
         }
         let mut text = String::new();
         reader.read_to_string(&mut text).map_err(io_failure)?;
+        // An agent that lacks the route responds like an embedded node.
+        if status == "405" && request.starts_with("POST ") && self.info()?.handlers.is_none() {
+            return Err(Failure::Running(READ_ONLY.to_owned()));
+        }
         Err(error_from_response(&text))
     }
 

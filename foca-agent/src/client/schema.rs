@@ -24,8 +24,8 @@ pub(crate) struct Info {
     pub(crate) view: String,
     pub(crate) sealed_with: Option<String>,
     pub(crate) stalled: u64,
-    #[serde(default)]
-    pub(crate) handlers: Vec<HandlerStatus>,
+    /// Agents of every version send this list, even if it is empty. Embedded nodes do not.
+    pub(crate) handlers: Option<Vec<HandlerStatus>>,
     #[serde(default)]
     pub(crate) faults: Vec<Fault>,
     #[serde(default)]

@@ -67,7 +67,8 @@ fn describe(info: &Info, now: f64) -> String {
         0 => String::new(),
         count => format!("this process stalled {}\n", times(count)),
     };
-    let handlers: String = info.handlers.iter().filter_map(describe_handler).collect();
+    let handlers = info.handlers.iter().flatten();
+    let handlers: String = handlers.filter_map(describe_handler).collect();
     let faults = info.faults.iter().chain(&info.agent_faults);
     let faults: String = faults
         .map(|fault| format!("fault: {}\n", replace_controls(&fault.message, &[])))

@@ -12,6 +12,7 @@ mod demo;
 #[cfg(target_os = "linux")]
 mod dns;
 mod doc_examples;
+mod embedded;
 mod faults;
 #[cfg(target_os = "linux")]
 mod full_socket;
