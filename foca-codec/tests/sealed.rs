@@ -281,3 +281,43 @@ fn early_evictions_are_counted() {
     }
     assert_eq!(next.forgotten(), 5);
 }
+
+#[test]
+fn seal_without_a_time_uses_the_latest_one() {
+    let mut ours = envelope([0], MINUTE);
+    sealed(&mut ours, at(600), b"");
+    let mut datagram = [&[0; 23][..], b"hello", &[0; 16]].concat();
+    ours.seal(&mut datagram);
+    let mut theirs = envelope([0], MINUTE + 10);
+    assert_eq!(theirs.open(&datagram), Ok(&b"hello"[..]));
+}
+
+#[test]
+fn buffer_without_room_for_the_envelope_is_left_unchanged() {
+    for length in 0..=39 {
+        let mut datagram = vec![7; length];
+        envelope([0], MINUTE).seal_at(at(0), &mut datagram);
+        assert_eq!(datagram == vec![7; length], length < 39, "{length}");
+    }
+}
+
+#[test]
+fn only_a_sealed_datagram_has_a_key_id() {
+    let shortest = sealed(&mut envelope([0], MINUTE), at(0), b"");
+    for length in 0..shortest.len() {
+        assert_eq!(KeyId::of(&shortest[..length]), None, "{length}");
+    }
+    // The magic, and the version of an unencrypted datagram.
+    for index in 0..3 {
+        let mut other = shortest.clone();
+        other[index] = 1;
+        assert_eq!(KeyId::of(&other), None, "{index}");
+    }
+}
+
+#[test]
+fn keyring_errors_name_the_limit_and_the_key() {
+    assert!(KeysError::TooMany.to_string().contains("limit 8"));
+    let twice = KeysError::Twice(key(0).id()).to_string();
+    assert!(twice.contains("ad1ed7dc"), "{twice}");
+}

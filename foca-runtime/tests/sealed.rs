@@ -1,6 +1,7 @@
 //! Tests of the sans-I/O `Node` with encryption.
 
 use std::net::SocketAddr;
+use std::time::UNIX_EPOCH;
 
 use foca_runtime::crypto::{CheckedEnvelope, KeyId, Plaintext};
 use foca_runtime::error::{ConfigError, KeysError, SecretError, StartError};
@@ -133,6 +134,51 @@ fn rejected_secret_changes_nothing() {
     assert_eq!(unsealed.handle_datagram(NOW, &own), Ok(()));
     let plain = announce(configured(3));
     assert_eq!(unsealed.handle_datagram(NOW, &plain), Err(Reject::Unsealed));
+}
+
+#[test]
+fn new_secret_keeps_the_replay_cache_and_the_usage_of_its_keys() {
+    let mut node = started(configured(0).secret(ONE));
+    let old = announce(configured(1).secret(ONE));
+    let new = announce(configured(2).secret(TWO));
+    assert_eq!(node.handle_datagram(NOW, &old), Ok(()));
+    for secret in [format!("{ONE}\n{TWO}"), format!("{TWO}\n{ONE}")] {
+        assert_eq!(node.set_secret(NOW, secret), Ok(()));
+        assert_eq!(node.handle_datagram(NOW, &old), Err(Reject::Replayed));
+    }
+    let usage = Vec::from_iter(node.keys(NOW).iter().map(|key| (key.id, key.accepted)));
+    assert_eq!(usage, [(KeyId::of(&new), 0), (KeyId::of(&old), 1)]);
+}
+
+#[test]
+fn foca2_datagrams_are_sent_only_with_plaintext_send() {
+    let start = |plaintext| {
+        let config = configured(0).secret(ONE).plaintext(plaintext);
+        Node::new(config.config(Config::lan().foca2()), NOW).map(|_| ())
+    };
+    let unsealed = Err(StartError::Config(ConfigError::Unsealed));
+    assert_eq!(start(Plaintext::Accept), unsealed);
+    assert_eq!(start(Plaintext::Send), Ok(()));
+}
+
+/// Otherwise a node that has just started would accept recorded datagrams of any age.
+#[test]
+fn first_timestamp_comes_from_the_system_clock() {
+    let minutes = || UNIX_EPOCH.elapsed().expect("after 1970").as_secs() / 60;
+    let before = minutes();
+    let datagram = announce(configured(1).secret(ONE));
+    let timestamp = u32::from_be_bytes(datagram[7..11].try_into().expect("four bytes"));
+    assert!((before..=minutes()).contains(&timestamp.into()));
+}
+
+#[test]
+fn damaged_key_is_reported_as_too_short_or_too_long() {
+    let message = |secret: &str| {
+        let error = started(configured(0)).set_secret(NOW, secret).unwrap_err();
+        error.to_string()
+    };
+    assert!(message(&ONE[1..]).contains("only 63 characters"));
+    assert!(message(&format!("{ONE}1")).contains("has 65 characters"));
 }
 
 /// Cloned virtual machines, and nodes with the same random seed, must not reuse nonces.

@@ -138,3 +138,20 @@ fn unix_minutes() -> u32 {
     let minutes = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / 60;
     u32::try_from(minutes).unwrap_or(u32::MAX)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The core passes the time, but the trait also offers these methods.
+    #[test]
+    fn seal_and_open_work_without_a_time() {
+        let key = SealingKey::new(&[1; 32], ClusterTag::DEFAULT);
+        let sealed = SealedEnvelope::new([key], Instant::ZERO, 0, [0; 12]).expect("a key");
+        let mut shared = SharedEnvelope::new(&Arc::new(Mutex::new(sealed)));
+        let mut datagram = [&[0; 23][..], b"hello", &[0; 16]].concat();
+        shared.seal(&mut datagram);
+        assert_eq!(shared.open(&datagram), Ok(&b"hello"[..]));
+        assert_eq!(shared.open(&datagram), Err(Reject::Replayed));
+    }
+}

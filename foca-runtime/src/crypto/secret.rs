@@ -378,8 +378,10 @@ mod tests {
             let units: Vec<u8> = text.encode_utf16().flat_map(unit).collect();
             units
         };
+        let longest = KEY.to_owned() + &"\n".repeat(SECRET_FILE_BYTES_MAX as usize - KEY.len());
         for bytes in [
             KEY.as_bytes().to_vec(),
+            longest.into_bytes(),
             utf16(u16::to_le_bytes),
             utf16(u16::to_be_bytes),
         ] {

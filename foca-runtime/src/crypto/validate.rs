@@ -178,6 +178,13 @@ mod tests {
             "https://vault.example/v1/secret",
             "C:\\foca\\secret.txt",
             "C:/foca/secret.txt",
+            "C:\\foca\\secret",
+            // Each lacks one trait of Base64.
+            "/run/secrets/v12",
+            "/RUN/SECRETS/V12",
+            "/Vault/Key/Alpha",
+            "/Vault/Key/Key.1",
+            "/Vault/Key/Alpha1",
             "./secrets/foca",
             "secrets/foca.txt",
             "~/foca/secret.txt",
@@ -208,6 +215,11 @@ mod tests {
         for text in [
             "correct horse battery staple",
             "correct horse: battery/staple",
+            "correct:horse battery staple",
+            "Correct:/horse battery staple",
+            "<3 correct horse battery staple",
+            "correct horse battery staple ->",
+            "'Twas a correct horse, and a battery, and a staple, and then many more words",
             // Typical output of password generators.
             "/3fjQ8mzT1xW5vKc9LrB2nYpH7sDgEa4",
             "/3fjQ8mzT1xW5vKc9LrB2nYpH7sDgEa4u6oZi0Xtq1k=",
@@ -215,6 +227,9 @@ mod tests {
             "$ecretPassw0rd",
             "550e8400-e29b-41d4-a716-446655440000",
             &KEY[..32],
+            // Just too short, and with just too few digits, to be a damaged key.
+            &KEY[..39],
+            &format!("{}vwxyz", &KEY[..35]),
         ] {
             assert_eq!(detect_mistake(text), None, "{text}");
         }
@@ -226,6 +241,9 @@ mod tests {
         for damaged in [
             format!("{KEY}{KEY}"),
             KEY[1..].to_owned(),
+            KEY[..40].to_owned(),
+            format!("{}wxyz", &KEY[..36]),
+            format!("'{KEY}0'"),
             format!("0x{KEY}"),
             format!("the key is {KEY}, they say"),
             grouped.join(" "),

@@ -9,6 +9,7 @@ mod departed;
 mod diagnostics;
 mod election;
 mod election_progress;
+mod encryption;
 mod event_load;
 mod events;
 mod fast_preset;
