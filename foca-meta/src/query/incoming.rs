@@ -384,4 +384,106 @@ mod tests {
             (68, 0, 2)
         );
     }
+
+    type Incoming = IncomingQueries<SocketAddr>;
+
+    fn caller(port: u16) -> SocketAddr {
+        SocketAddr::from(([10, 0, 0, 1], port))
+    }
+
+    /// Receives a query with a long timeout. Returns it, unless it is refused.
+    fn admit(incoming: &mut Incoming, port: u16, number: u32) -> Option<UserQuery<SocketAddr>> {
+        let query = Query {
+            number,
+            millis: 600_000,
+            name: "load",
+            payload: b"",
+        };
+        let from = Peer::unsolicited(caller(port));
+        incoming.receive(Instant::ZERO, &from, query, false);
+        incoming.pop(Instant::ZERO)
+    }
+
+    /// Responds with a kilobyte each to `count` queries, or until one is refused. Returns to how many.
+    fn serve(incoming: &mut Incoming, port: u16, count: u32) -> u32 {
+        for number in 0..count {
+            let Some(query) = admit(incoming, port, number) else {
+                return number;
+            };
+            let bytes = Box::from([0; 1_024]);
+            incoming.respond(&query, Response::Done { code: 0, bytes });
+            incoming.take_replies(Instant::ZERO);
+        }
+        count
+    }
+
+    /// Rule: ASK-4
+    #[test]
+    fn one_caller_may_use_most_of_the_cache_and_leaves_room_for_a_new_one() {
+        let mut incoming = Incoming::new(1);
+        let counts = [1, 2, 3].map(|port| serve(&mut incoming, port, 40_000));
+        assert!(counts[0] > 24 * 1_024 && counts[2] > 0, "{counts:?}");
+        assert!(counts.iter().sum::<u32>() < 32 * 1_024, "{counts:?}");
+        assert_eq!(incoming.cache_full, 3);
+    }
+
+    /// Rule: ASK-3, ASK-4
+    #[test]
+    fn only_a_full_cache_drops_responses_early_and_only_idle_ones_of_large_callers() {
+        for (kilobytes, is_full) in [(16_000, false), (24_000, true)] {
+            let mut incoming = Incoming::new(1);
+            assert!(admit(&mut incoming, 1, u32::MAX).is_some());
+            assert_eq!(serve(&mut incoming, 1, kilobytes), kilobytes);
+            assert_eq!(serve(&mut incoming, 2, 1_000), 1_000);
+            // A caller retransmits at least every two seconds.
+            for (seconds, is_idle) in [(4, false), (10, true)] {
+                incoming.handle_timeout(Instant::ZERO + Duration::from_secs(seconds));
+                let is_kept =
+                    |port, number| *incoming.get(&caller(port), number) != Response::Retry;
+                assert_eq!(
+                    is_kept(1, 0),
+                    !(is_full && is_idle),
+                    "{kilobytes} {seconds}"
+                );
+                assert!(
+                    is_kept(1, u32::MAX) && is_kept(2, 0),
+                    "{kilobytes} {seconds}"
+                );
+            }
+        }
+    }
+
+    /// Rule: ASK-4
+    #[test]
+    fn open_queries_are_shared_only_among_callers_that_have_some() {
+        for are_open in [false, true] {
+            let mut incoming = Incoming::new(1);
+            let fill = |incoming: &mut Incoming, port| {
+                (1..100).filter_map(|n| admit(incoming, port, n)).count()
+            };
+            for port in 1..=500 {
+                match are_open {
+                    true => assert!(admit(&mut incoming, port, 0).is_some()),
+                    false => assert_eq!(serve(&mut incoming, port, 1), 1),
+                }
+            }
+            incoming.handle_timeout(Instant::ZERO + Duration::from_secs(1));
+            if are_open {
+                (1..=500).for_each(|port| assert!(fill(&mut incoming, port) > 0));
+                assert!(fill(&mut incoming, 501) > 0, "room for a new caller");
+            } else {
+                assert_eq!(fill(&mut incoming, 1), QUERIES_PER_MEMBER_MAX);
+            }
+        }
+    }
+
+    /// Rule: ASK-4
+    #[test]
+    fn unsent_replies_are_limited_and_the_others_counted() {
+        let mut incoming = Incoming::new(1);
+        assert!(admit(&mut incoming, 1, 0).is_some());
+        (1..=1_000).for_each(|number| incoming.reply(&caller(1), number, Reply::Decline));
+        let replies = incoming.take_replies(Instant::ZERO).expect("replies");
+        assert_eq!((replies.messages.len(), incoming.limited), (128, 872));
+    }
 }

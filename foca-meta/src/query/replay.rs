@@ -245,4 +245,29 @@ mod tests {
         assert_eq!((filter.senders.len(), filter.evicted), (SENDERS_MAX, 2));
         assert!(filter.contains(&0, 1 << 20) && !filter.contains(&1, 0));
     }
+
+    /// Rule: ASK-3
+    #[test]
+    fn delayed_query_is_accepted_after_many_consecutive_ones() {
+        let mut filter = ReplayFilter::new();
+        let others = (0..10_000).filter(|number| *number != 1);
+        others.for_each(|number| filter.insert(&0, number));
+        assert!(!filter.contains(&0, 1));
+    }
+
+    /// A restarted sender starts at a random number, which must rarely count as seen.
+    #[test]
+    fn very_old_numbers_are_forgotten() {
+        let mut filter = ReplayFilter::new();
+        (0..10_000).for_each(|n| filter.insert(&0, n << 14));
+        assert!(!filter.contains(&0, 1 << 14));
+    }
+
+    #[test]
+    fn evicted_senders_leave_their_ranges_to_others() {
+        let mut filter = ReplayFilter::new();
+        (1..100_000).for_each(|addr| filter.insert(&addr, 0));
+        (0..100).for_each(|n| filter.insert(&0, 2 * n));
+        assert!(!filter.contains(&0, 1));
+    }
 }

@@ -244,6 +244,29 @@ fn large_events_are_paced_by_their_size() {
     assert!(cluster.total(|stats| stats.answers_limited) < 2_000);
 }
 
+/// Rule: EVENT-6
+#[test]
+fn few_senders_of_large_events_share_the_rate_limit() {
+    let mut cluster = Cluster::new(10, Config::fast(), 1);
+    cluster.payload_bytes = 1_000;
+    cluster.flood(3, seconds(5));
+    cluster.assert_delivered_within(seconds(5));
+    let responses = 9 * cluster.accepted.len() as u64;
+    let limited = cluster.total(|stats| stats.answers_limited);
+    assert!(limited < responses / 4, "{limited} of {responses}");
+}
+
+/// Rule: EVENT-6
+#[test]
+fn earlier_senders_do_not_slow_down_a_burst() {
+    let mut cluster = Cluster::new(40, Config::lan(), 1);
+    cluster.burst(0..40, 8);
+    cluster.assert_delivered_within(seconds(10));
+    cluster.slowest = Duration::ZERO;
+    cluster.burst(0..1, 64);
+    cluster.assert_delivered_within(millis(700));
+}
+
 /// Three peers request each event from its sender, and twice, because their requests time out.
 /// Rule: EVENT-6
 #[test]
@@ -370,7 +393,9 @@ fn leave_does_not_wait_for_events_that_peers_have_evicted() {
         meta.handle_suspension(seconds(60));
     });
     cluster.run_for(millis(200));
+    let start = cluster.network.now();
     assert_eq!(cluster.leave(0..1), [Ok(())]);
+    assert!(cluster.network.now() < start + millis(200));
     cluster.assert_delivered_within(seconds(10));
 }
 

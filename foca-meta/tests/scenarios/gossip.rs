@@ -9,7 +9,7 @@ use foca_sim_network::{Link, Network};
 
 use crate::support::{
     Host, Hosts, addr, all_see, clear_records, cluster, insert_converged, join, millis, seconds,
-    set, value, with_value,
+    set, stats, value, with_value,
 };
 
 /// Rule: META-3
@@ -167,4 +167,36 @@ fn local_value_is_visible_immediately_and_spreads_after_joining() {
             .len(),
         4
     );
+}
+
+/// Rule: META-4
+#[test]
+fn end_of_a_burst_repairs_what_gossip_has_missed() {
+    for seed in 1..=5 {
+        let mut network = cluster(30, seed);
+        network.partition(|_, to| *to == addr(0));
+        set(&mut network, 1, b"missed");
+        network.run_for(seconds(1));
+        network.heal();
+        (2..30).for_each(|n| set(&mut network, n, &value(n, 1)));
+        network.run_for(millis(1_500));
+        assert!(all_see(&network, 1, Some(b"missed")), "seed {seed}");
+    }
+}
+
+/// Rule: META-4
+#[test]
+fn single_changes_start_no_anti_entropy_round() {
+    let rounds = |changes: u16| {
+        let mut network = cluster(20, 6);
+        for n in 0..20 {
+            if n < changes {
+                set(&mut network, n, &value(n, 1));
+            }
+            network.run_for(seconds(1));
+        }
+        (0..20).map(|n| stats(&network, n).comparisons).sum::<u64>()
+    };
+    // Jitter moves at most one round of each member into or out of the period.
+    assert!(rounds(20) <= rounds(0) + 20);
 }

@@ -16,7 +16,7 @@ use foca_sim_network::{Link, Network};
 use proptest::prelude::*;
 
 use crate::support::{
-    Host, Hosts, addr, cluster, insert_converged, join, member, millis, seconds, set, value,
+    Host, Hosts, addr, cluster, insert_converged, join, member, millis, seconds, set, stats, value,
 };
 
 type QueryResult = Result<Vec<u8>, QueryError>;
@@ -132,7 +132,7 @@ fn query_is_retransmitted_until_the_response_arrives() {
     let text = Vec::new();
     assert_eq!(result, Err(QueryError::Failed { code, text }));
     assert!(at <= now + millis(2), "{at}");
-    assert_eq!(sent.get(), 8);
+    assert_eq!((sent.get(), stats(&network, 0).questions_repeated), (8, 7));
 }
 
 /// Rule: ASK-2
@@ -243,10 +243,7 @@ fn open_queries_per_sender_are_limited() {
     respond_to_all(&mut network, 1, "slow", 0);
     network.run_for(seconds(3));
     assert_eq!(queries(&network, 1), 40);
-    let stats = network
-        .machine(&addr(1))
-        .and_then(|host| host.meta.as_ref());
-    assert!(stats.expect("a member").stats().questions_refused >= 8);
+    assert!(stats(&network, 1).questions_refused >= 8);
     let ended = numbers
         .iter()
         .filter(|number| response(&network, 0, **number).is_some());
@@ -447,6 +444,7 @@ fn late_duplicate_is_dropped_after_partition_and_restart() {
         assert_eq!(response, Ok(b"new".into()), "round {round}");
         assert_eq!(queries(&network, 1), round + 2, "round {round}");
     }
+    assert_eq!(stats(&network, 1).queries_stale, 3);
 }
 
 /// Rule: ASK-3
@@ -666,4 +664,93 @@ fn response_is_kept_until_the_timeout() {
     network.run_for(seconds(4));
     let (_, result) = response(&network, 0, number).expect("query completed");
     assert_eq!((result, queries(&network, 1)), (Ok(b"x".into()), 1));
+}
+
+/// Rule: ASK-4, ASK-6
+#[test]
+fn unread_results_count_towards_the_limit_even_of_pings() {
+    let Host { mut foca, meta, .. } = Host::new(0, 1, Instant::ZERO);
+    let mut meta = meta.expect("has metadata");
+    let (now, own, ping) = (Instant::ZERO, member(0, 1), (PING_QUERY, &[][..]));
+    let error = (0..3 * OUTGOING_QUERIES_MAX)
+        .find_map(|_| meta.query(now, &own, ping, seconds(1), &mut foca).err());
+    assert_eq!(error, Some(QueryError::TooMany));
+    assert!(meta.poll_response().is_some());
+    assert!(meta.query(now, &own, ping, seconds(1), &mut foca).is_ok());
+}
+
+#[test]
+fn has_query_is_true_until_the_query_is_read_or_times_out() {
+    let Host { mut foca, meta, .. } = Host::new(0, 1, Instant::ZERO);
+    let mut meta = meta.expect("has metadata");
+    let (now, own) = (Instant::ZERO, member(0, 1));
+    assert!(!meta.has_query());
+    for is_read in [true, false] {
+        let sent = meta.query(now, &own, ("slow", b""), seconds(1), &mut foca);
+        assert!(sent.is_ok() && meta.has_query());
+        if is_read {
+            assert!(meta.poll_query(now).is_some());
+        } else {
+            meta.handle_timeout(now + seconds(2), &mut foca);
+        }
+        assert!(!meta.has_query(), "{is_read}");
+    }
+}
+
+/// Rule: ASK-5
+#[test]
+fn first_query_to_an_unknown_peer_needs_no_probe_even_after_a_loss() {
+    let mut network = members(100, 19, Link::default());
+    let host = network.machine(&addr(0)).expect("a member");
+    let is_unknown = |n: &u16| host.foca.is_extended(&member(*n, 1)).is_none();
+    let unknown = Vec::from_iter((1..100).filter(is_unknown).take(10));
+    assert_eq!(unknown.len(), 10);
+    for (to, is_lost) in unknown.into_iter().zip([false, true].into_iter().cycle()) {
+        network.partition(move |from, _| is_lost && *from == addr(0));
+        let id = query(&mut network, (0, to), ("echo", b""), seconds(5)).expect("query accepted");
+        network.heal();
+        network.run_for(millis(if is_lost { 300 } else { 20 }));
+        assert!(
+            matches!(response(&network, 0, id), Some((_, Ok(_)))),
+            "{to}"
+        );
+    }
+}
+
+/// Rule: ASK-2
+#[test]
+fn departure_of_another_member_causes_no_retransmission() {
+    let mut network = members(3, 20, Link::default());
+    query(&mut network, (0, 1), ("slow", b""), seconds(20)).expect("query accepted");
+    network.run_for(seconds(4));
+    let sent = count(&mut network, b"slow");
+    network.with(&addr(2), |host, now| host.foca.leave(now));
+    network.run_for(seconds(1));
+    assert_eq!(sent.get(), 0);
+}
+
+/// Rule: ASK-11
+#[test]
+fn refusals_are_blamed_on_the_handler_only_if_most_open_queries_are_old() {
+    for (name, earlier, is_blamed) in [("echo", 20, false), ("slow", 5, false), ("slow", 20, true)]
+    {
+        let mut network = members(3, 21, Link::default());
+        for (name, count, pause) in [(name, earlier, millis(1_500)), ("slow", 50, millis(20))] {
+            for _ in 0..count {
+                query(&mut network, (0, 1), (name, b""), seconds(60)).expect("query accepted");
+            }
+            network.run_for(pause);
+        }
+        let stats = stats(&network, 1);
+        assert!(stats.questions_refused > 0);
+        let in_bursts = if is_blamed {
+            0
+        } else {
+            stats.questions_refused
+        };
+        assert_eq!(
+            stats.queries_refused_in_bursts, in_bursts,
+            "{earlier} {name}"
+        );
+    }
 }

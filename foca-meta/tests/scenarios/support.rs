@@ -8,7 +8,7 @@ use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Identity as _, Instant, Member, Setup};
 use foca_core_support::{Id, Node, Policy};
 pub(crate) use foca_core_support::{addr, id_gen as member, millis, seconds};
-use foca_meta::{Meta, MetaSettings, QueryError, UserEvent, UserQuery};
+use foca_meta::{Meta, MetaSettings, MetaStats, QueryError, UserEvent, UserQuery};
 use foca_sim_network::{Machine, Network};
 
 /// A simulated node that records everything it reports to its application.
@@ -203,6 +203,11 @@ pub(crate) fn clear_records(network: &mut Hosts) {
 pub(crate) fn all_see(network: &Hosts, n: u16, bytes: Option<&[u8]>) -> bool {
     let mut machines = network.machines();
     machines.all(|(_, host)| host.get(n) == bytes)
+}
+
+pub(crate) fn stats(network: &Hosts, n: u16) -> MetaStats {
+    let host = network.machine(&addr(n)).expect("a member");
+    host.meta.as_ref().expect("has metadata").stats()
 }
 
 pub(crate) fn set(network: &mut Hosts, n: u16, bytes: &[u8]) {

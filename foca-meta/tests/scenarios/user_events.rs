@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use foca_core::{Config, Instant};
-use foca_meta::{EVENT_BYTES_MAX, EventError, MetaSettings};
+use foca_meta::{EVENT_BYTES_MAX, EVENTS_MAX, EventError, MetaSettings};
 use foca_sim_network::{Link, Network};
 
 use crate::support::{
     Host, Hosts, addr, clear_records, cluster, datagram, insert_converged, join, millis, seconds,
+    stats,
 };
 
 fn send(network: &mut Hosts, n: u16, bytes: &[u8]) -> Result<(), EventError> {
@@ -204,6 +205,7 @@ fn node_without_peers_receives_its_own_events() {
         assert_eq!(send(&mut network, 0, &[number]), Ok(()));
     }
     assert_eq!(received(&network, 0).len(), 100);
+    assert_eq!(stats(&network, 0).events_learnt, 100);
     // Add a peer that does not support events.
     let other = Host::with(1, 1, &Config::lan(), None, network.now());
     join(&mut network, other, 0);
@@ -223,6 +225,7 @@ fn unsendable_events_are_rejected() {
     let sent = (0..100).filter(|_| send(&mut network, 0, b"x").is_ok());
     assert_eq!(sent.count(), 63);
     assert_eq!(send(&mut network, 0, b"x"), Err(EventError::TooMany));
+    assert_eq!(stats(&network, 0).events_rejected, 38);
     network.run_for(seconds(5));
     assert_eq!(send(&mut network, 0, b"x"), Ok(()));
     assert_eq!(received(&network, 1).len(), 64);
@@ -258,4 +261,81 @@ fn event_sent_before_joining_is_not_too_old() {
             .filter(|event| event == b"early");
         assert_eq!(early.count(), 1, "{n}");
     }
+}
+
+/// Rule: EVENT-4, EVENT-5
+#[test]
+fn node_without_peers_keeps_equal_events_apart_and_in_order() {
+    let mut settings = MetaSettings::default();
+    settings.events_wait = seconds(1);
+    let mut network = Network::new(11);
+    let host = Host::with(0, 1, &Config::lan(), Some(settings), Instant::ZERO);
+    join(&mut network, host, 0);
+    let events = [b"b", b"b", b"a", b"c", b"a"];
+    for event in events {
+        assert_eq!(send(&mut network, 0, event), Ok(()));
+    }
+    network.run_for(seconds(2));
+    assert_eq!(received(&network, 0), events);
+}
+
+/// Members without metadata have the same items, and so do not respond to a digest.
+/// Rule: EVENT-4
+#[test]
+fn first_event_in_a_cluster_without_metadata_does_not_wait_for_a_clock() {
+    for seed in 1..=5 {
+        let mut network = Network::new(seed);
+        let host = |n| Host::new(n, seed, Instant::ZERO);
+        insert_converged(&mut network, (0..30).map(host).collect());
+        network.run_for(seconds(30));
+        let now = network.now();
+        join(&mut network, Host::new(30, seed, now), 0);
+        network.run_for(seconds(2));
+        assert_eq!(send(&mut network, 30, b"first"), Ok(()));
+        network.run_for(millis(100));
+        assert_eq!(received(&network, 0), [b"first"], "seed {seed}");
+    }
+}
+
+/// Rule: EVENT-5
+#[test]
+fn only_events_out_of_order_count_as_late() {
+    let mut network = cluster(3, 12);
+    network.partition(|from, _| *from == addr(2));
+    assert_eq!(send(&mut network, 2, b"delayed"), Ok(()));
+    for _ in 0..3 {
+        assert_eq!(send(&mut network, 1, b"timely"), Ok(()));
+        network.run_for(millis(50));
+    }
+    assert_eq!(stats(&network, 0).events_late, 0);
+    network.heal();
+    network.run_for(seconds(30));
+    assert_eq!(received(&network, 0)[3..], [b"delayed"]);
+    assert_eq!(stats(&network, 0).events_late, 1);
+}
+
+#[test]
+fn application_that_does_not_read_keeps_the_latest_events() {
+    let Host { foca, meta, .. } = Host::new(0, 1, Instant::ZERO);
+    let mut meta = meta.expect("has metadata");
+    let payloads = (0..EVENTS_MAX + 10).map(usize::to_be_bytes);
+    for payload in payloads.clone() {
+        assert_eq!(meta.send_event(Instant::ZERO, &payload, &foca), Ok(()));
+    }
+    let unread = std::iter::from_fn(|| Some(meta.poll_user_event()?.bytes.to_vec()));
+    assert!(unread.eq(payloads.skip(10)));
+    assert_eq!(meta.stats().events_missed, 10);
+}
+
+/// Rule: EVENT-6
+#[test]
+fn full_history_does_not_lower_the_size_of_a_burst() {
+    let mut network = cluster(10, 13);
+    for burst in 0..10 {
+        for n in 0..64 {
+            assert_eq!(send(&mut network, 0, &[burst, n]), Ok(()), "{burst}");
+        }
+        network.run_for(seconds(10));
+    }
+    assert_eq!(received(&network, 1).len(), 640);
 }
