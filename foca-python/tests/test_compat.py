@@ -58,6 +58,8 @@ def test_member_keeps_its_released_fields() -> None:
     assert Member.__match_args__ == tuple(fields)
     assert dataclasses.replace(member, is_me=True).tags == ZONE
     assert dataclasses.replace(member, meta={}).tags == {}
+    with pytest.raises(TypeError, match="only meta to dataclasses"):
+        dataclasses.replace(member, tags={})
     assert pickle.loads(pickle.dumps(member)) == member
 
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-from . import _compat
-
 State = Literal["alive", "suspect", "down", "left"]
 Kind = Literal["up", "suspect", "alive", "down", "left", "restarted", "changed", "forgotten"]
 
@@ -41,7 +39,10 @@ class Member:
         meta: dict[str, str] | None = None,
     ) -> None:
         """Create a member, for example for a test."""
-        tags = _compat.tags_or_meta(tags, meta)
+        if tags is not None and meta is not None:
+            msg = "meta is an alias of tags: pass only tags, or only meta to dataclasses.replace"
+            raise TypeError(msg)
+        tags = meta if tags is None else tags
         # The class is frozen, so assignments would fail.
         object.__setattr__(self, "addr", addr)
         object.__setattr__(self, "generation", generation)
@@ -68,7 +69,7 @@ class Member:
     @property
     def name(self) -> str:
         """The member's name, also found in ``tags``, or an empty string."""
-        return self.tags.get("name", "")
+        return self.meta.get("name", "")
 
     @property
     def host(self) -> str:
