@@ -134,7 +134,8 @@ impl Agent {
         let mut text = String::new();
         reader.read_to_string(&mut text).map_err(io_failure)?;
         // An agent that lacks the route responds like an embedded node.
-        if status == "405" && request.starts_with("POST ") && self.info()?.handlers.is_none() {
+        let is_embedded = || self.info().is_ok_and(|info| info.handlers.is_none());
+        if status == "405" && request.starts_with("POST ") && is_embedded() {
             return Err(Failure::Running(READ_ONLY.to_owned()));
         }
         Err(error_from_response(&text))
