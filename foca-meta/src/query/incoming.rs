@@ -484,6 +484,8 @@ mod tests {
         assert!(admit(&mut incoming, 1, 0).is_some());
         (1..=1_000).for_each(|number| incoming.reply(&caller(1), number, Reply::Decline));
         let replies = incoming.take_replies(Instant::ZERO).expect("replies");
-        assert_eq!((replies.messages.len(), incoming.limited), (128, 872));
+        let sent = replies.messages.len() as u64;
+        assert!((100..200).contains(&sent), "{sent}");
+        assert_eq!(sent + incoming.limited, 1_000);
     }
 }

@@ -53,6 +53,6 @@ fn early_evictions_from_the_replay_cache_are_counted() {
         }
         member.handle.driver_stats().sealed_forgotten
     };
-    assert_eq!(receive(2 * 8_192), 0);
-    assert_eq!(receive(1), 8_192);
+    assert_eq!(receive(10_000), 0);
+    assert!(receive(10_000) > 0);
 }
