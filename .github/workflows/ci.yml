@@ -35,7 +35,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Steps that build the same crates share a job. ci/check-workflow rejects a missing step.
+        # Related steps share a job. ci/check-workflow rejects a missing step.
         include:
           - name: sources
             run-steps: sizes imports deprecated strings protocol-rules format scripts workflows deny
