@@ -3,7 +3,7 @@
 use foca_base::random::Random;
 use foca_core_support::{millis, seconds};
 
-use crate::member::Handler::Concurrent;
+use crate::member::Handler::{Concurrent, Serial};
 use crate::member::Load::{Bursts, Rate, Tasks};
 use crate::member::{RESPONDER, Report};
 use crate::world::{BYSTANDER, FIRST_CALLER, Period, Plan, World};
@@ -142,6 +142,24 @@ fn twice_the_capacity_does_not_lower_the_rate() {
             let period = world.run(10);
             assert!(period.rate() >= rate, "{:?} {period:?}", world.plan);
         }
+    }
+}
+
+/// Rule: ASK-10
+#[test]
+fn distant_overloaded_peer_spends_its_time_on_queries_that_succeed() {
+    for (callers, handler, timeout, rate) in [
+        (&[Rate(640)][..], Concurrent(millis(100)), seconds(5), 260),
+        (&[Rate(25); 4], Serial(millis(20)), seconds(2), 20),
+    ] {
+        let mut world = World::new(Plan {
+            timeout,
+            handler,
+            ..Plan::new(callers, 16).with_link(150, 5)
+        });
+        world.run(6);
+        let period = world.run(10);
+        assert!(period.rate() >= rate, "{handler:?} {period:?}");
     }
 }
 
