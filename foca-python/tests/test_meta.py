@@ -72,6 +72,15 @@ def test_invalid_metadata_is_rejected() -> None:
         node.set_tags({"x": "x" * 70_000})
 
 
+@pytest.mark.parametrize("tags", [["db", "eu"], {"v1"}, ["a=b"], "a=b"])
+def test_strings_are_not_taken_for_pairs(tags: object) -> None:
+    with blocking.join("127.0.0.1:0") as node:
+        with pytest.raises(TypeError, match=r"^tags must map text to text"):
+            node.set_tags(tags)  # type: ignore[arg-type]
+        node.set_tags([("zone", "a")])  # type: ignore[arg-type]
+        assert node.members[0].tags == {"zone": "a"}
+
+
 def test_single_tags_change_without_the_others() -> None:
     with blocking.join("127.0.0.1:0", tags={"zone": "a", "role": "web"}) as node:
         node.set_tag("load", "7")

@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Mapping
 from contextlib import suppress
 from math import inf
-from typing import TYPE_CHECKING, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from . import _native
 from ._members import Change, Member
@@ -114,12 +114,13 @@ def _checked_seeds(seeds: Iterable[str]) -> list[str]:
 
 def checked_tags(tags: Mapping[str, str]) -> dict[str, str]:
     """Return a copy of ``tags``, checking that all keys and values are strings."""
-    checked = dict(tags)
-    for pair in checked.items():
-        if not all(isinstance(part, str) for part in pair):
+    pairs: list[Any] = list(dict(tags).items() if hasattr(tags, "keys") else tags)
+    for pair in pairs:
+        # `dict` would take a string of two letters for a pair.
+        if isinstance(pair, str) or not all(isinstance(part, str) for part in pair):
             msg = f'tags must map text to text, such as {{"zone": "a"}}, not {pair!r}'
             raise TypeError(msg)
-    return checked
+    return dict(pairs)
 
 
 def checked_members(members: Iterable[Candidate]) -> list[Candidate]:
