@@ -2,13 +2,13 @@
 
 use std::fs;
 use std::net::UdpSocket;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use crate::addresses::{replace_etc, wait_for_text};
 use crate::control::{TestCluster, cli_output};
 use crate::faults::wait_for_faults;
-use crate::harness::{Agent, KillOnDrop, Lines, TIMEOUT, directory, wait_until};
+use crate::harness::{Agent, KillOnDrop, Lines, TIMEOUT, directory, launcher, wait_until};
 use crate::namespace::{bind_mount, is_isolated, run};
 
 #[test]
@@ -60,7 +60,7 @@ fn signal_stops_pid_1_during_a_lookup() {
         let server = UdpSocket::bind("127.0.0.1:53").expect("the port is free in this namespace");
         let result = server.set_read_timeout(Some(TIMEOUT));
         result.expect("a nonzero timeout");
-        let child = Command::new("unshare")
+        let child = launcher("unshare")
             .args([
                 "--pid",
                 "--fork",

@@ -7,7 +7,9 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::control::{TestCluster, cli, cli_output};
-use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
+use crate::harness::{
+    Agent, TIMEOUT, command, directory, run_to_completion, runtime_directory, wait_until,
+};
 
 /// A typical serf handler script.
 const SERF_HANDLER: &str = r#"
@@ -164,8 +166,7 @@ mv "$OUT.new" "$OUT"
     names(&["web1", "web2"]);
     let has_failed = |line: &String| line.ends_with("failed with exit code 4: not yet");
     assert_eq!(a.log().iter().filter(|line| has_failed(line)).count(), 1);
-    let socket = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let socket = socket.join(format!("agent-{}.sock", web2.addr.port()));
+    let socket = runtime_directory().join(format!("agent-{}.sock", web2.addr.port()));
     let mut drain = command(&["tags", "drain=kernel", "--agent"]);
     drain.arg(socket);
     assert!(run_to_completion(TIMEOUT, drain).status.success());
@@ -241,7 +242,7 @@ fn orphans_are_reaped_by_pid_1() {
     // Three orphans: one exits, one is killed by a real-time signal, and one by the timeout.
     let script = "(true &); (sh -c 'kill -40 $$' &); sleep 100 | cat";
     let slow = serde_json::json!({"on": "member-join", "run": script, "timeout": "1s"});
-    let mut run = Command::new("unshare");
+    let mut run = crate::harness::launcher("unshare");
     run.args([
         "--pid",
         "--fork",
@@ -254,8 +255,7 @@ fn orphans_are_reaped_by_pid_1() {
         &slow.to_string(),
         "--handler",
         "member-join=exit 3",
-    ])
-    .env_remove("RUST_LOG");
+    ]);
     let agent = Agent::spawn(run, directory("orphans").join("members"));
     agent.wait_for_line("failed with exit code 3");
     wait_until(TIMEOUT, "the handler times out", || {

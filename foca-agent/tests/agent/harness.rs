@@ -23,12 +23,23 @@ pub(crate) fn is_in_namespace() -> bool {
     env::var_os(INSIDE).is_some()
 }
 
+/// Returns the directory in which agents create their default control sockets.
+pub(crate) fn runtime_directory() -> PathBuf {
+    Path::new(env!("CARGO_TARGET_TMPDIR")).join("run")
+}
+
 /// Returns a command for the agent binary with a clean environment.
 pub(crate) fn command(arguments: &[&str]) -> Command {
-    reset_sighup_for_children();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_foca-agent"));
+    let mut command = launcher(env!("CARGO_BIN_EXE_foca-agent"));
+    command.args(arguments);
     command
-        .args(arguments)
+}
+
+/// Returns a command with a clean environment, for a program that starts the agent.
+pub(crate) fn launcher(program: &str) -> Command {
+    reset_sighup_for_children();
+    let mut command = Command::new(program);
+    command
         .env_remove("RUST_LOG")
         .env_remove("FOCA_SECRET")
         .env_remove("FOCA_REQUIRE_SECRET")
@@ -36,7 +47,7 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
         .env_remove("NO_COLOR")
         .env_remove("NOTIFY_SOCKET")
         .env_remove("FOCA_AGENT")
-        .env("RUNTIME_DIRECTORY", env!("CARGO_TARGET_TMPDIR"))
+        .env("RUNTIME_DIRECTORY", runtime_directory())
         .stdin(Stdio::null());
     command
 }
@@ -211,6 +222,12 @@ impl KillOnDrop {
     }
 }
 
+/// Returns the agent's address if this log line announces it.
+pub(crate) fn bound_addr(line: &str) -> Option<SocketAddr> {
+    let (_, rest) = line.split_once("listening on ")?;
+    rest.split_once(',')?.0.parse().ok()
+}
+
 /// A running `foca-agent run` process, with its log and member file.
 pub(crate) struct Agent {
     child: KillOnDrop,
@@ -253,11 +270,7 @@ impl Agent {
         let mut child = KillOnDrop(child);
         let log = Lines::new(child.0.stderr.take().expect("piped"));
         let addr = wait_until(TIMEOUT, "the agent logs its address", || {
-            let lines = log.snapshot();
-            let (_, rest) = lines
-                .iter()
-                .find_map(|line| line.split_once("listening on "))?;
-            rest.split([',', ' ']).next()?.parse().ok()
+            log.snapshot().iter().find_map(|line| bound_addr(line))
         });
         Self {
             child,
@@ -327,4 +340,14 @@ impl Agent {
         let status = wait_until(timeout, &what, || self.child.0.try_wait().expect("a child"));
         (status.code(), self.log.into_text())
     }
+}
+
+#[test]
+fn address_is_found_after_a_warning_with_the_same_words() {
+    let script = r#"echo 'another process is listening on it' >&2; exec "$0" "$@""#;
+    let mut shell = launcher("sh");
+    shell.args(["-c", script, env!("CARGO_BIN_EXE_foca-agent")]);
+    shell.args(["run", "127.0.0.1:0"]);
+    let agent = Agent::spawn(shell, directory("early-warning").join("members"));
+    assert!(agent.addr.ip().is_loopback());
 }

@@ -2,12 +2,13 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::path::Path;
 
 use serde_json::Value;
 
 use crate::control::cli;
-use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
+use crate::harness::{
+    Agent, TIMEOUT, command, directory, run_to_completion, runtime_directory, wait_until,
+};
 
 /// Sends a `GET` request to the agent, and returns the response including its headers.
 pub(crate) fn get(agent: &Agent, path: &str) -> String {
@@ -52,8 +53,7 @@ fn http_lists_members_and_hides_handler_commands() {
     assert_eq!(wait("alive")["addr"], b.addr.to_string());
     b.kill();
     assert_eq!(wait("down")["addr"], b.addr.to_string());
-    let socket = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let socket = socket.join(format!("agent-{}.sock", a.addr.port()));
+    let socket = runtime_directory().join(format!("agent-{}.sock", a.addr.port()));
     assert!(cli(&socket, "info --json").1.contains("t0ken"));
     for path in ["/v1/info", "/metrics"] {
         let public = get(&a, path);

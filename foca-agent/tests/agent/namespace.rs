@@ -5,7 +5,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::{INSIDE, TIMEOUT, check_tool, is_in_namespace, run_to_completion};
+use crate::harness::{
+    Agent, INSIDE, TIMEOUT, check_tool, directory, is_in_namespace, run_to_completion,
+    runtime_directory,
+};
 
 /// Timeout of a whole test inside a namespace.
 const TEST_TIMEOUT: Duration = Duration::from_secs(180);
@@ -24,13 +27,20 @@ const UNSHARE: [&str; 7] = [
 /// The environment variable that makes missing namespace support a failure instead of a skip.
 const REQUIRED: &str = "FOCA_TEST_NAMESPACES";
 
-/// Re-runs the test `name` in new network, mount and PID namespaces, with loopback up.
+/// Re-runs the test `name` in new network, mount and PID namespaces, with loopback up and its own
+/// directory for control sockets.
 ///
 /// Returns `true` in the inner process, which must run the test body. The outer process gets
 /// `false` once the inner one has passed, or if the test is skipped.
 pub(crate) fn is_isolated(name: &str) -> bool {
     if is_in_namespace() {
         run("ip link set lo up");
+        // Sockets are named after ports, which tests in other namespaces use at the same time.
+        let sockets = runtime_directory();
+        run(&format!(
+            "mkdir -p '{0}' && mount -t tmpfs none '{0}'",
+            sockets.display()
+        ));
         return true;
     }
     let test = env::current_exe().expect("the path of the tests");
@@ -70,4 +80,18 @@ pub(crate) fn run(line: &str) {
 /// Bind-mounts `file` over `target` in this test's mount namespace.
 pub(crate) fn bind_mount(file: &Path, target: &str) {
     run(&format!("mount --bind '{}' {target}", file.display()));
+}
+
+#[test]
+fn namespaces_do_not_share_control_sockets() {
+    let outside = (!is_in_namespace()).then(|| {
+        let agent = Agent::start(&directory("outside"), "a", "127.0.0.1:0", &[]);
+        agent.wait_for_line(".sock");
+        agent
+    });
+    if is_isolated("namespace::namespaces_do_not_share_control_sockets") {
+        let sockets = runtime_directory().read_dir().expect("a directory");
+        assert_eq!(sockets.count(), 0);
+    }
+    drop(outside);
 }

@@ -329,7 +329,7 @@ fn unreadable_credential_prevents_startup() {
 #[cfg(target_os = "linux")]
 #[test]
 fn out_of_memory_in_key_derivation_is_an_error() {
-    let mut command = std::process::Command::new("sh");
+    let mut command = crate::harness::launcher("sh");
     // Enough to start, but not for 19 MiB more. The code of a debug build alone takes 19 MiB.
     let kib = if cfg!(debug_assertions) {
         32_768

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -10,7 +10,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::control::{TestCluster, cli};
-use crate::harness::{Agent, KillOnDrop, Lines, TIMEOUT, command, directory, wait_until};
+use crate::harness::{
+    Agent, KillOnDrop, Lines, TIMEOUT, bound_addr, command, directory, launcher, wait_until,
+};
 
 /// The graceful leave timeout, plus a margin for a loaded machine.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(6);
@@ -118,12 +120,11 @@ fn check_survives_closed_log(test: &str, level: &str) {
     let log = BufReader::new(child.0.stderr.take().expect("piped"));
     let reader = thread::spawn(move || {
         let mut lines = log.lines().map(|line| line.expect("UTF-8"));
-        lines.find(|line| line.contains("listening on "))
+        lines.find_map(|line| bound_addr(&line))
     });
     wait_until(TIMEOUT, "it starts", || reader.is_finished().then_some(()));
-    let first = reader.join().expect("no panic").expect("a line");
-    let (_, rest) = first.split_once("listening on ").expect("where it listens");
-    let seed = rest.split(',').next().expect("an address").to_owned();
+    let seed = reader.join().expect("no panic").expect("an address");
+    let seed = seed.to_string();
 
     // The log pipe is now closed, so every further log write fails.
     let extra_args = ["--cluster", test, "-a", &seed];
@@ -179,13 +180,12 @@ fn unknown_log_level_falls_back_to_info() {
 
 #[test]
 fn nohup_ignores_sighup() {
-    let child = Command::new("sh")
+    let child = launcher("sh")
         .args([
             "-c",
             "trap '' HUP; exec \"$0\" run 127.0.0.1:0 --cluster nohup --control none",
         ])
         .arg(env!("CARGO_BIN_EXE_foca-agent"))
-        .env_remove("RUST_LOG")
         .stderr(Stdio::piped())
         .spawn()
         .expect("a shell");
@@ -256,10 +256,9 @@ fn closed_terminal_stops_the_agent() {
         true => vec!["-qec", &line, "/dev/null"],
         false => vec!["-q", "/dev/null", "/bin/sh", "-c", &line],
     };
-    let terminal = Command::new("script")
+    let terminal = launcher("script")
         .args(arguments)
         .env("SHELL", "/bin/sh")
-        .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()
         .expect("`script` is installed");

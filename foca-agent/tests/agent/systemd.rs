@@ -11,7 +11,9 @@ use std::time::Instant;
 use std::{env, fs};
 
 use crate::addresses::{agent, wait_for_text};
-use crate::harness::{Agent, KillOnDrop, TIMEOUT, command, directory, has_tool, run_to_completion};
+use crate::harness::{
+    Agent, KillOnDrop, TIMEOUT, command, directory, has_tool, launcher, run_to_completion,
+};
 use crate::namespace::{is_isolated, run};
 
 const UNIT: &str = include_str!("../../foca-agent.service");
@@ -360,7 +362,7 @@ fn unit_file_allows_the_system_calls_and_sockets_in_use() {
         return;
     }
     let directory = directory("sandbox");
-    let mut strace = Command::new("strace");
+    let mut strace = launcher("strace");
     strace
         .args(["-f", "-o", "trace", "sh", "-ec", WORKLOAD])
         .arg(env!("CARGO_BIN_EXE_foca-agent"))

@@ -145,14 +145,11 @@ fn garbage_connections_stop_neither_members_nor_a_newcomer() {
 
     let (directory, secret) = with_secret("tcp-garbage");
     // Far fewer file descriptors than connections.
-    let agent = command(&[]);
-    let mut run = std::process::Command::new("sh");
+    let mut run = crate::harness::launcher("sh");
     run.args(["-c", r#"ulimit -n 100 && exec "$@""#, "sh"])
-        .arg(agent.get_program())
+        .arg(env!("CARGO_BIN_EXE_foca-agent"))
         .args(["run", "127.0.0.1:0", "--transport=tcp", "--control=none"])
-        .args(["--http=127.0.0.1:0", "--secret-file", &secret])
-        .env_remove("RUST_LOG")
-        .env_remove("FOCA_SECRET");
+        .args(["--http=127.0.0.1:0", "--secret-file", &secret]);
     let a = Agent::spawn(run, directory.join("a"));
     let seeds = [a.addr.to_string()];
     let b = start(&directory, "b", "127.0.0.1:0", "tcp", &seeds);
