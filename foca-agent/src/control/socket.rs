@@ -191,7 +191,12 @@ mod tests {
         let directory = std::env::temp_dir().join(format!("foca-socket-{}", std::process::id()));
         fs::create_dir_all(&directory).expect("a directory");
         let path = directory.join("agent.sock");
-        drop(UnixListener::bind(&path).expect("a socket"));
+        // It never listens, because a child of another test would keep it open until its exec.
+        let (family, flags) = (AddressFamily::Unix, SockFlag::empty());
+        let stale = socket::socket(family, SockType::Stream, flags, None).expect("a socket");
+        let addr = UnixAddr::new(&path).expect("a short path");
+        socket::bind(stale.as_raw_fd(), &addr).expect("a free path");
+        drop(stale);
         let socket = Socket::bind(&path).expect("the socket is stale");
         let mode = fs::metadata(&path)
             .expect("the socket exists")

@@ -343,11 +343,10 @@ impl Agent {
 }
 
 #[test]
-fn address_is_found_after_a_warning_with_the_same_words() {
-    let script = r#"echo 'another process is listening on it' >&2; exec "$0" "$@""#;
-    let mut shell = launcher("sh");
-    shell.args(["-c", script, env!("CARGO_BIN_EXE_foca-agent")]);
-    shell.args(["run", "127.0.0.1:0"]);
-    let agent = Agent::spawn(shell, directory("early-warning").join("members"));
-    assert!(agent.addr.ip().is_loopback());
+fn warning_does_not_announce_the_address() {
+    let lines = [
+        "WARN no control socket: another process is listening on it; set a socket path",
+        "INFO listening on 127.0.0.2:8000, member of the unnamed cluster",
+    ];
+    assert_eq!(lines.map(bound_addr), [None, "127.0.0.2:8000".parse().ok()]);
 }

@@ -1,13 +1,12 @@
 //! Linux namespaces for tests that change DNS, routes or mounts, so that the host is unaffected.
 
-use std::env;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
+use std::{env, fs};
 
 use crate::harness::{
-    Agent, INSIDE, TIMEOUT, check_tool, directory, is_in_namespace, run_to_completion,
-    runtime_directory,
+    INSIDE, TIMEOUT, check_tool, is_in_namespace, run_to_completion, runtime_directory,
 };
 
 /// Timeout of a whole test inside a namespace.
@@ -84,14 +83,11 @@ pub(crate) fn bind_mount(file: &Path, target: &str) {
 
 #[test]
 fn namespaces_do_not_share_control_sockets() {
-    let outside = (!is_in_namespace()).then(|| {
-        let agent = Agent::start(&directory("outside"), "a", "127.0.0.1:0", &[]);
-        agent.wait_for_line(".sock");
-        agent
-    });
-    if is_isolated("namespace::namespaces_do_not_share_control_sockets") {
-        let sockets = runtime_directory().read_dir().expect("a directory");
-        assert_eq!(sockets.count(), 0);
+    let marker = runtime_directory().join("outside");
+    if !is_in_namespace() {
+        fs::create_dir_all(&marker).expect("a directory");
     }
-    drop(outside);
+    if is_isolated("namespace::namespaces_do_not_share_control_sockets") {
+        assert!(!marker.exists());
+    }
 }
