@@ -16,7 +16,7 @@ def test_agents_and_python_form_one_cluster(
     file = tmp_path / "members.txt"
     with blocking.join("127.0.0.1:0", cluster="shop", profile="local") as node:
         options = ["--cluster", "shop", "--profile", "local", "-a", node.addr, "-f", str(file)]
-        program = run(agent, "run", "127.0.0.1:0", *options)
+        program = run(agent, "run", "127.0.0.1:0", "--control=none", *options)
         members = node.wait_for_members(2, timeout=10)
         (other,) = (member for member in members if not member.is_me)
         changes = started(node)
@@ -30,7 +30,9 @@ def test_agents_and_python_form_one_cluster(
 
 def test_fast_profile_tolerates_a_pause_by_default(agent: str, run: Callable[..., Program]) -> None:
     with blocking.join("127.0.0.1:0", profile="fast") as node:
-        program = run(agent, "run", "127.0.0.1:0", "--profile", "fast", "-a", node.addr)
+        program = run(
+            agent, "run", "127.0.0.1:0", "--control=none", "--profile", "fast", "-a", node.addr
+        )
         node.wait_for_members(2, timeout=10)
         program.send_signal(signal.SIGSTOP)
         stopped_at = time.monotonic()
@@ -42,7 +44,7 @@ def test_fast_profile_tolerates_a_pause_by_default(agent: str, run: Callable[...
 
 def test_other_clusters_are_rejected(agent: str, run: Callable[..., Program]) -> None:
     with blocking.join("127.0.0.1:0", cluster="shop", profile="local") as node:
-        run(agent, "run", "127.0.0.1:0", "--cluster", "bank", "-a", node.addr)
+        run(agent, "run", "127.0.0.1:0", "--control=none", "--cluster", "bank", "-a", node.addr)
         while node.stats()["datagrams_rejected_foreign_cluster"] == 0:
             time.sleep(0.01)
         assert len(node.members) == 1
@@ -57,7 +59,7 @@ def test_only_members_with_the_secret_join(
     with blocking.join("127.0.0.1:0", secret=secret, profile="local") as node:
         outsider = blocking.join("127.0.0.1:0", seeds=[node.addr], profile="local")
         options = ["--profile", "local", "-a", node.addr, "--secret-file", str(file)]
-        run(agent, "run", "127.0.0.1:0", *options)
+        run(agent, "run", "127.0.0.1:0", "--control=none", *options)
         assert len(node.wait_for_members(2, timeout=10)) == 2
         while node.stats()["datagrams_rejected_unsealed"] == 0:
             time.sleep(0.01)

@@ -55,7 +55,8 @@ def test_changes_of_metadata_are_reported() -> None:
 
 def test_agents_show_metadata_as_tags(agent: str, run: Callable[..., Program]) -> None:
     with blocking.join("127.0.0.1:0", profile="local", tags={}) as node:
-        run(agent, "run", "127.0.0.1:0", "--profile", "local", "-a", node.addr, "--tag", "zone=c")
+        options = ["--profile", "local", "-a", node.addr, "--tag", "zone=c"]
+        run(agent, "run", "127.0.0.1:0", "--control=none", *options)
         (other,) = (peer for peer in node.wait_for_members(2, timeout=10) if not peer.is_me)
         wait_for(node, other.addr, {"zone": "c"})
 

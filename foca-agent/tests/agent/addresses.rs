@@ -11,7 +11,7 @@ use foca_runtime_tokio::protocol::{Member, Node};
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
 
 use crate::harness::{
-    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, has_tool, is_in_namespace,
+    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, has_tool, is_in_namespace, launcher,
     run_to_completion, signal, wait_until,
 };
 use crate::namespace::{bind_mount, is_isolated, run};
@@ -103,18 +103,12 @@ impl Host {
 
     fn start(&self, config: &Path) -> Agent {
         let inner = agent("--config");
-        let mut command = Command::new("nsenter");
+        let mut command = launcher("nsenter");
         command
             .arg(format!("--net={}", self.0))
             .arg(inner.get_program())
             .args(inner.get_args())
             .arg(config);
-        for (name, value) in inner.get_envs() {
-            match value {
-                Some(value) => command.env(name, value),
-                None => command.env_remove(name),
-            };
-        }
         Agent::spawn(command, format!("{}.members", self.0).into())
     }
 }
