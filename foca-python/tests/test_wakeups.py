@@ -36,6 +36,8 @@ asyncio.run(main())
 
 BURST = """
 async def load(node, peer, queries):
+    # The loop opens its descriptors at the first wait, and joining may have needed none.
+    await anext(node.watch())
     before = len(os.listdir("/dev/fd"))
     payloads = [b"%d" % number for number in range(10_000)]
     calls = [asyncio.create_task(node.query(peer, "echo", payload, 120)) for payload in payloads]
