@@ -247,6 +247,7 @@ mod tests {
     use std::time::Instant;
 
     use super::*;
+    use crate::metrics::Counter;
 
     /// The environment variable that marks a test's child process.
     const CHILD: &str = "FOCA_TEST_OWNS_LOG";
@@ -262,6 +263,19 @@ mod tests {
         command
     }
 
+    /// Runs a test's child process, and returns how many lines each line of its log stands for.
+    fn line_counts(test: &str) -> Vec<u32> {
+        let output = child(test).output().expect("it starts");
+        let text = String::from_utf8(output.stderr).expect("UTF-8");
+        let counts = text.lines().map(|line| {
+            let line: serde_json::Value = serde_json::from_str(line).expect(line);
+            let message = line["message"].as_str().expect("a message");
+            let report = message.split_once(" earlier log lines were dropped");
+            report.map_or(1, |(count, _)| count.parse().expect(count))
+        });
+        counts.collect()
+    }
+
     #[test]
     fn every_line_is_written_or_reported_as_dropped() {
         if std::env::var_os(CHILD).is_some() {
@@ -271,16 +285,33 @@ mod tests {
             drop(stall);
             return flush();
         }
-        let output = child("every_line_is_written").output().expect("it starts");
-        let text = String::from_utf8(output.stderr).expect("UTF-8");
-        let counts = text.lines().map(|line| {
-            let line: serde_json::Value = serde_json::from_str(line).expect(line);
-            let message = line["message"].as_str().expect("a message");
-            let report = message.split_once(" earlier log lines were dropped");
-            report.map_or(1, |(count, _)| count.parse().expect(count))
-        });
-        assert_eq!(counts.sum::<u32>(), 3_000);
-        assert!(text.lines().count() < 2_100);
+        let counts = line_counts("every_line_is_written");
+        assert_eq!(counts.iter().sum::<u32>(), 3_000);
+        assert!(counts.len() < 2_100);
+    }
+
+    #[test]
+    fn report_of_dropped_lines_survives_the_next_overflow() {
+        /// Lets the queue overflow during each of the first two writes.
+        fn write_slowly(line: &[u8]) {
+            static WRITES: Counter = Counter::new();
+            WRITES.add(1);
+            if WRITES.get() <= 2 {
+                let flood = thread::spawn(|| (0..1_500).for_each(|n| warn!("{n:01000}")));
+                flood.join().expect("no panic");
+            }
+            write_to_stderr(line);
+        }
+
+        if std::env::var_os(CHILD).is_some() {
+            let queue = QUEUE.get_or_init(|| LogQueue::new(write_slowly, &LOG_LINES_DROPPED));
+            log_through_queue(LogFormat::Json);
+            warn!("first");
+            return queue.flush(Duration::from_secs(60));
+        }
+        let counts = line_counts("report_of_dropped_lines");
+        assert_eq!(counts.iter().sum::<u32>(), 3_001);
+        assert_eq!(counts.iter().filter(|count| **count > 1).count(), 2);
     }
 
     #[test]

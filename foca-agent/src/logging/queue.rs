@@ -1,9 +1,10 @@
 //! A bounded queue of log lines, and the thread that writes them.
 
 use std::collections::VecDeque;
+use std::mem;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, ThreadId};
 use std::time::Duration;
-use std::{mem, thread};
 
 use tracing::warn;
 
@@ -31,7 +32,8 @@ struct State {
     /// Number of dropped lines that no warning has reported yet.
     unreported: u64,
     has_thread: bool,
-    is_writing: bool,
+    /// The thread that is writing a batch of lines.
+    writer: Option<ThreadId>,
 }
 
 impl LogQueue {
@@ -44,9 +46,14 @@ impl LogQueue {
         }
     }
 
-    /// Queues a line, without waiting for the output.
+    /// Queues a line, without waiting for the output. The writer's own lines bypass the queue.
     pub(super) fn push(&'static self, line: Vec<u8>) {
         let mut state = lock(&self.state);
+        if state.writer == Some(thread::current().id()) {
+            // An overflow could otherwise evict the warning about dropped lines, and lose its count.
+            drop(state);
+            return (self.write)(&line);
+        }
         state.bytes += line.len();
         while state.bytes > QUEUED_BYTES_MAX
             && let Some(oldest) = state.lines.pop_front()
@@ -69,7 +76,9 @@ impl LogQueue {
 
     /// Waits until all lines are written, for at most `timeout`.
     pub(super) fn flush(&self, timeout: Duration) {
-        drop(self.wait_while(timeout, |state| state.is_writing || !state.lines.is_empty()));
+        drop(self.wait_while(timeout, |state| {
+            state.writer.is_some() || !state.lines.is_empty()
+        }));
     }
 
     /// Writes lines until none has arrived for `keep_alive`.
@@ -80,7 +89,7 @@ impl LogQueue {
                 state.has_thread = false;
                 return;
             }
-            state.is_writing = true;
+            state.writer = Some(thread::current().id());
             state.bytes = 0;
             let lines = mem::take(&mut state.lines);
             let dropped = mem::take(&mut state.unreported);
@@ -91,7 +100,7 @@ impl LogQueue {
             for line in lines {
                 (self.write)(&line);
             }
-            lock(&self.state).is_writing = false;
+            lock(&self.state).writer = None;
             self.changed.notify_all();
         }
     }
@@ -124,7 +133,7 @@ mod tests {
 
         let stall = lock(&WRITTEN);
         push(0);
-        while !lock(&QUEUE.state).is_writing {
+        while lock(&QUEUE.state).writer.is_none() {
             thread::yield_now();
         }
         (1..=7).for_each(push);
