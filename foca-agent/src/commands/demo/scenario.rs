@@ -83,8 +83,8 @@ async fn measure_idle_traffic(demo: &mut EventLoop) -> Result<f64, Failure> {
 async fn kill(demo: &mut EventLoop) -> Result<(), Failure> {
     let victim = demo.timeline.victim;
     start_step(demo, Step::Kill)?;
+    // The measurement includes the kill, because peers can notice it before this call returns.
     demo.cluster.kill(victim).await;
-    demo.timeline.action_is_done();
     let down = demo.wait_until("the crash is detected", DETECTION_TIMEOUT, |cluster| {
         cluster.all_list_as(victim, PeerState::Down)
     });
