@@ -268,11 +268,16 @@ fn restart_within_a_second_is_not_a_failure() {
     retry_if_overloaded(|| {
         let (directory, mut agents) = start_five_agents("back", "127.0.0.1");
         let mut dead = agents.pop().expect("one of five");
+        // The file also lists members whose tags are pending, whose restart is logged as a join.
+        let up = format!("member up {}", dead.addr);
+        agents.iter().for_each(|agent| agent.wait_for_line(&up));
         let killed = Instant::now();
         dead.kill();
         thread::sleep(SECOND);
         let addr = dead.addr.to_string();
-        let _back = start(&directory, &[&addr, "-a", "127.0.0.1:8000"]);
+        let back = start(&directory, &[&addr, "-a", "127.0.0.1:8000"]);
+        // The outage lasts until it responds, which can be long after it has bound the port.
+        back.wait_for_line("joined the cluster");
         if outage_overran(killed) {
             return false;
         }

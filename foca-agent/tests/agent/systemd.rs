@@ -89,6 +89,8 @@ fn systemd_is_notified_of_each_state() {
         "READY=1\nSTATUS=2 members"
     );
     wait_for_notification(&path_socket, "STATUS=2 members");
+    // The status also counts a member whose name has not arrived yet.
+    a.wait_for_line(&format!("member up {} (b)", b.addr));
     b.kill();
     wait_for_notification(&path_socket, "STATUS=1 member, 1 down: b");
 
