@@ -7,6 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use foca_runtime_tokio::Handle;
+use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 #[path = "../examples/cache.rs"]
@@ -16,6 +17,9 @@ use cache::{REPLICAS, Settings, rebalance, request, ring, route, start};
 
 /// Timeout of each wait, in virtual time.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Two clusters would merge if a node got the port of a seed that has left the other one.
+static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 
 const MEMBERS: [(&str, &str); 4] = [
     ("cache-1", "a"),
@@ -94,6 +98,7 @@ async fn check(nodes: &[Handle], written: &mut Written) -> io::Result<()> {
 
 #[tokio::test(start_paused = true)]
 async fn rolling_restart_misses_no_value() -> io::Result<()> {
+    let _turn = ONE_AT_A_TIME.lock().await;
     let mut nodes = cluster().await?;
     let mut written = Written::new();
     for key in keys() {
@@ -115,6 +120,7 @@ async fn rolling_restart_misses_no_value() -> io::Result<()> {
 
 #[tokio::test(start_paused = true)]
 async fn replacement_under_new_names_misses_no_value() -> io::Result<()> {
+    let _turn = ONE_AT_A_TIME.lock().await;
     let mut nodes = cluster().await?;
     let mut written = Written::new();
     for key in keys() {
@@ -132,6 +138,7 @@ async fn replacement_under_new_names_misses_no_value() -> io::Result<()> {
 /// Some keys have both of their owners among the members that leave.
 #[tokio::test(start_paused = true)]
 async fn members_that_leave_together_hand_their_values_over() -> io::Result<()> {
+    let _turn = ONE_AT_A_TIME.lock().await;
     let mut nodes = cluster().await?;
     let mut written = Written::new();
     for key in keys() {
@@ -147,6 +154,7 @@ async fn members_that_leave_together_hand_their_values_over() -> io::Result<()> 
 
 #[tokio::test(start_paused = true)]
 async fn crashed_members_keys_are_reassigned() -> io::Result<()> {
+    let _turn = ONE_AT_A_TIME.lock().await;
     let mut nodes = cluster().await?;
     let mut written = Written::new();
     for key in keys() {

@@ -126,6 +126,8 @@ mod tests {
     use std::collections::BTreeMap;
     use std::io;
     use std::sync::{Arc, Mutex};
+    use tracing::Dispatch;
+    use tracing::subscriber::{NoSubscriber, set_default};
 
     /// Collects log output as text.
     #[derive(Clone, Default)]
@@ -141,6 +143,16 @@ mod tests {
     }
 
     impl Log {
+        /// Captures this thread's log while the guard lives.
+        fn capture() -> (Self, impl Sized) {
+            // With a single subscriber, another test's thread could disable a callsite for all.
+            let second = Dispatch::new(NoSubscriber::default());
+            let log = Self::default();
+            let writer = log.clone();
+            let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
+            (log, (set_default(subscriber.finish()), second))
+        }
+
         fn take(&self) -> Vec<String> {
             let bytes = std::mem::take(&mut *self.0.lock().unwrap());
             let text = String::from_utf8(bytes).expect("text");
@@ -150,10 +162,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn flood_of_changes_is_rate_limited() {
-        let log = Log::default();
-        let writer = log.clone();
-        let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
-        let _guard = tracing::subscriber::set_default(subscriber.finish());
+        let (log, _guard) = Log::capture();
 
         let id = NodeId::new("127.0.0.1:8001".parse().expect("an address"), 7);
         let mut event_log = EventLog::new(LogFormat::Text);
@@ -181,10 +190,7 @@ mod tests {
 
     #[test]
     fn log_lines_have_the_member_address() {
-        let log = Log::default();
-        let writer = log.clone();
-        let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
-        let _guard = tracing::subscriber::set_default(subscriber.finish());
+        let (log, _guard) = Log::capture();
 
         let addr = "127.0.0.1:8001".parse().expect("an address");
         for (name, suffix) in [("", ""), ("db3", " (db3)")] {

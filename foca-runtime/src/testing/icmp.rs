@@ -29,7 +29,10 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
     let has_ipv6 = UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
     let ipv6 = has_ipv6.then_some(IpAddr::from(Ipv6Addr::LOCALHOST));
     for ip in [Ipv4Addr::LOCALHOST.into()].into_iter().chain(ipv6) {
-        let closed = socket(ip).local_addr().expect("a bound socket");
+        // A connected socket refuses other senders like a closed port, and keeps the port taken.
+        let refusing = socket(ip);
+        let closed = refusing.local_addr().expect("a bound socket");
+        refusing.connect(closed).expect("its own address");
         let open = socket(ip);
         shell.block_on(async {
             let mut io = shell.bind(SocketAddr::new(ip, 0)).expect("a free port");
