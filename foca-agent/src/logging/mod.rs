@@ -312,6 +312,7 @@ mod tests {
         let counts = line_counts("report_of_dropped_lines");
         assert_eq!(counts.iter().sum::<u32>(), 3_001);
         assert_eq!(counts.iter().filter(|count| **count > 1).count(), 2);
+        assert!(counts[1] > 1, "the warning marks the gap");
     }
 
     #[test]

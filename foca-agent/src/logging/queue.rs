@@ -50,7 +50,7 @@ impl LogQueue {
     pub(super) fn push(&'static self, line: Vec<u8>) {
         let mut state = lock(&self.state);
         if state.writer == Some(thread::current().id()) {
-            // An overflow could otherwise evict the warning about dropped lines, and lose its count.
+            // An overflow could evict the warning about dropped lines, and lose its count.
             drop(state);
             return (self.write)(&line);
         }
