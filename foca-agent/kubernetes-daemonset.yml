@@ -5,7 +5,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: foca-node}
 spec:
-  # Headless: the service name resolves to every pod.
+  # Headless: the service name resolves to every pod. A cluster IP as the seed can split the cluster.
   clusterIP: None
   # Agents must find each other before they can become ready.
   publishNotReadyAddresses: true
