@@ -6,6 +6,8 @@ pub(crate) mod bind;
 pub(crate) mod context;
 pub(crate) mod event_log;
 pub(crate) mod forget;
+#[cfg(all(test, unix))]
+mod golden;
 pub(crate) mod http;
 pub(crate) mod internal_queries;
 pub(crate) mod lifecycle;

@@ -15,6 +15,7 @@ mod events;
 mod fast_preset;
 mod flush;
 mod getters;
+mod golden;
 mod graceful_leave;
 mod joining;
 mod leading;
