@@ -104,6 +104,10 @@ pub struct Settings {
     /// How long to keep the tombstone of a member that is down or has left. One day by default;
     /// `None` keeps it forever.
     ///
+    /// Raise it on all members if one may sleep, or a partition may last, for longer. Such a member
+    /// brings back the members that departed meanwhile, unless it is restarted. Such a partition
+    /// heals only through a running seed.
+    ///
     /// A forged record with the maximum generation blocks its address for this long too: any member
     /// that starts at that address meanwhile is permanently declared down.
     pub forget_after: Option<Duration>,
