@@ -34,10 +34,10 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// The queue in front of stderr. Without one, lines are written synchronously.
 static QUEUE: OnceLock<LogQueue> = OnceLock::new();
 
-/// Installs a global subscriber that logs to stderr, filtered by `RUST_LOG`. The level is `info` if
-/// the variable is unset or invalid.
+/// Installs a global subscriber that logs to stderr, filtered by `RUST_LOG`. The level is `info`
+/// unless the variable gives another, globally or for a target.
 pub fn log_to_stderr() {
-    install(LogFormat::Text, "");
+    install(LogFormat::Text, LevelFilter::INFO);
 }
 
 /// Like [`log_to_stderr`], but never waits for stderr, so that a stalled disk or a full pipe cannot
@@ -55,7 +55,7 @@ pub(crate) fn log_through_queue(format: LogFormat) {
         }
         flush();
     }));
-    install(format, "");
+    install(format, LevelFilter::INFO);
 }
 
 /// Waits until the queued lines are written, for at most [`FLUSH_TIMEOUT`].
@@ -68,13 +68,13 @@ pub(crate) fn flush() {
 /// Installs a logger for commands that print their result. It logs only warnings and errors, unless
 /// `RUST_LOG` selects another level.
 pub(crate) fn log_warnings() {
-    install(LogFormat::Text, "warn");
+    install(LogFormat::Text, LevelFilter::WARN);
 }
 
-fn install(format: LogFormat, default: &str) {
+fn install(format: LogFormat, default: LevelFilter) {
     let spec = std::env::var_os(EnvFilter::DEFAULT_ENV).unwrap_or_default();
     let spec = spec.to_string_lossy();
-    let (filter, problem) = match filter(if spec.is_empty() { default } else { &spec }) {
+    let (filter, problem) = match filter(&spec, default) {
         Ok(filter) => (filter, None),
         Err(problem) => (EnvFilter::new("info"), Some(problem)),
     };
@@ -191,8 +191,9 @@ impl MakeWriter<'_> for Output {
     }
 }
 
-/// Parses a value of `RUST_LOG`.
-fn filter(spec: &str) -> Result<EnvFilter, String> {
+/// Parses a value of `RUST_LOG`. Unless it has a global level, the targets that it does not name
+/// get `default`.
+fn filter(spec: &str, default: LevelFilter) -> Result<EnvFilter, String> {
     let directives: Vec<&str> = spec.split(',').map(str::trim).collect();
     for directive in &directives {
         // `EnvFilter` takes an unknown word for a target, which would silence the log.
@@ -205,16 +206,17 @@ fn filter(spec: &str) -> Result<EnvFilter, String> {
             ));
         }
     }
+    // Of two global levels, the later one applies.
     EnvFilter::builder()
-        .with_default_directive(LevelFilter::INFO.into())
-        .parse(directives.join(","))
+        .parse(format!("{default},{}", directives.join(",")))
         .map_err(|error| error.to_string())
 }
 
-/// Calls [`log_to_stderr`] if `RUST_LOG` is set and not empty.
+/// Like [`log_to_stderr`], but logs only what `RUST_LOG` selects. Does nothing if that is unset or
+/// empty.
 pub fn log_if_asked() {
     if std::env::var_os(EnvFilter::DEFAULT_ENV).is_some_and(|filter| !filter.is_empty()) {
-        log_to_stderr();
+        install(LogFormat::Text, LevelFilter::OFF);
     }
 }
 
@@ -340,6 +342,7 @@ mod tests {
 
     #[test]
     fn unknown_levels_and_targets_are_rejected() {
+        let filter = |spec| filter(spec, LevelFilter::INFO);
         for spec in [
             "",
             "warn",

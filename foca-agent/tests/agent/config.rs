@@ -209,3 +209,30 @@ fn values_that_are_taken_literally_cause_warnings() {
         assert_eq!(warnings(table), "", "{table}");
     }
 }
+
+#[test]
+fn log_directives_for_some_targets_keep_the_default_level_of_others() {
+    let arguments = ["run", "127.0.0.1:0", "--tag", "zone=$ZONE"];
+    for (filter, warns) in [
+        ("foca_core=debug", true),
+        ("foca_core", true),
+        ("myapp=debug, other=trace,", true),
+        ("error,foca_core=debug", false),
+        ("foca_core=debug,off", false),
+        ("foca_agent=error", false),
+    ] {
+        let mut check = command(&arguments);
+        check.arg("--check").env("RUST_LOG", filter);
+        let log = String::from_utf8(run_to_completion(TIMEOUT, check).stderr).expect("UTF-8");
+        assert_eq!(
+            log.contains("expands no variables"),
+            warns,
+            "{filter}: {log}"
+        );
+        assert!(!log.contains("INFO"), "{filter}: {log}");
+    }
+    let mut run = command(&arguments);
+    run.env("RUST_LOG", "myapp=debug");
+    let agent = Agent::spawn(run, directory("log-targets").join("members"));
+    agent.wait_for_line("INFO tags zone=$ZONE");
+}
