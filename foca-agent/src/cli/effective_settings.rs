@@ -65,7 +65,8 @@ impl Settings {
     }
 
     /// Returns warnings about values that are taken literally, but were probably not meant so.
-    /// The values of `table_tags` are exempt, because TOML leaves no doubt where they end.
+    /// The values of `table_tags` are checked only for variables, because TOML leaves no doubt
+    /// where they end.
     pub(crate) fn warnings(&self, table_tags: &[String]) -> Vec<String> {
         let mut warnings = Vec::new();
         for Setting { key, values, .. } in &self.0 {
@@ -73,7 +74,7 @@ impl Settings {
                 warnings.extend(match &**key {
                     // A shell expands the variables in the command.
                     HANDLER => handler_filters(value).and_then(|text| near_miss(key, &text)),
-                    TAG if table_tags.contains(value) => value
+                    TAG if table_tags.contains(value) && !has_variable(value) => value
                         .split_once('=')
                         .and_then(|(name, _)| near_miss(key, name)),
                     _ => near_miss(key, value),

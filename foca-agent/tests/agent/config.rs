@@ -183,6 +183,9 @@ fn values_that_are_taken_literally_cause_warnings() {
         ("cluster = '{{ cluster }}'", "in --cluster on the"),
         ("tag = 'zone=$ZONE'", "in --tag on the"),
         ("tag.'$ZONE' = 'a'", "in --tag on the"),
+        ("tag = { zone = \"${ZONE}\" }", "expands no variables"),
+        ("[tag]\nzone = '$ZONE'", "expands no variables"),
+        ("tag.zone = '{{ zone }}'", "expands no variables"),
         (
             &format!("{handler}where = 'zone=${{ZONE}}'"),
             "in --handler",
@@ -204,7 +207,7 @@ fn values_that_are_taken_literally_cause_warnings() {
     for table in [
         "tag = { dsn = 'host=db1 port=5432' }",
         "[tag]\ndn = 'CN=db1,O=Acme'",
-        "tag.template = '{{ name }} costs $USD'",
+        "tag.template = '{name} costs $5'",
     ] {
         assert_eq!(warnings(table), "", "{table}");
     }
