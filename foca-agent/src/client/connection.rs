@@ -41,8 +41,11 @@ pub(crate) struct Agent {
 impl Agent {
     /// Finds the agent named by `--agent` or `FOCA_AGENT`, or else the only one on this host.
     pub(crate) fn find(options: &ClientOptions) -> Result<Self, Failure> {
-        let explicit = options.agent.clone();
-        let explicit = explicit.or_else(|| std::env::var_os(AGENT_ENV_VAR).map(PathBuf::from));
+        let variable = std::env::var_os(AGENT_ENV_VAR).filter(|path| !path.is_empty());
+        let explicit = options
+            .agent
+            .clone()
+            .or_else(|| variable.map(PathBuf::from));
         if let Some(path) = explicit {
             return Ok(Self::new(path));
         }

@@ -116,3 +116,16 @@ fn directory_of_another_user_is_not_used() {
     let (code, members) = output(command(USER, "members"));
     assert!(code == Some(0) && members.contains("late"), "{members}");
 }
+
+#[test]
+fn empty_agent_variable_counts_as_unset() {
+    if !is_isolated("socket_directory::empty_agent_variable_counts_as_unset") {
+        return;
+    }
+    restrict_file_system();
+    let _agent = Agent::spawn(command(USER, "run 127.0.0.1:0 --name db1"), "/tmp/a".into());
+    let mut members = command(USER, "members");
+    members.env("FOCA_AGENT", "");
+    let (code, members) = output(members);
+    assert!(code == Some(0) && members.contains("db1"), "{members}");
+}
