@@ -198,12 +198,14 @@ pub(crate) struct TagsOptions {
 #[command(after_help = "Exits with 12 on timeout, or with 10 if no agent has responded.")]
 pub(crate) struct WaitOptions {
     /// Number of members that must be alive, including the agent itself, followed by optional
-    /// filters. If omitted, waits until the agent is ready. An agent that gets no response from any
-    /// peer for ten seconds counts as ready.
+    /// filters. Then waits up to a second for tags that have not arrived. If omitted, waits until
+    /// the agent is ready. An agent that gets no response from any peer for ten seconds counts as
+    /// ready.
     #[arg(value_name = "COUNT|FILTER")]
     pub(crate) selectors: Vec<String>,
 
-    /// How long to wait, such as 10s or 5m.
+    /// How long to wait, such as 10s or 5m, even if the agent starts late or restarts. Without
+    /// this, the agent must respond within ten seconds and keep running.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) timeout: Option<Duration>,
 

@@ -168,6 +168,7 @@ mod tests {
             tags: [].into(),
             name: name.to_owned(),
             since: 0.0,
+            pending: false,
         });
         assert_eq!(shared_names(&members), ["db"].into());
     }

@@ -67,6 +67,9 @@ pub(crate) struct Member {
     pub(crate) tags: BTreeMap<String, String>,
     pub(crate) name: String,
     pub(crate) since: f64,
+    /// Whether the member's name and tags have yet to arrive.
+    #[serde(default, skip_serializing)]
+    pub(crate) pending: bool,
 }
 
 impl Member {

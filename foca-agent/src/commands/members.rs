@@ -135,6 +135,7 @@ mod tests {
                 .collect(),
             name: name.to_owned(),
             since,
+            pending: false,
         };
         let members = [
             member(

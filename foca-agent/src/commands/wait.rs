@@ -6,17 +6,24 @@ use std::time::{Duration, Instant};
 use crate::Failure;
 use crate::cli::client_args::WaitOptions;
 use crate::client::connection::Agent;
+use crate::client::output::warn;
 use crate::client::selector::{Selector, reject_split_filter};
 
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long to keep retrying until the agent first responds, because it may still be starting.
+/// With `--timeout`, retries continue after this, with a warning.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long to wait for the tags of pending members once the count is reached. It is short because
+/// a member without metadata stays pending for 15 s.
+const TAGS_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
     let start = Instant::now();
     let mut has_responded = false;
+    let mut has_warned = false;
     loop {
         let missing = match check_condition(options, start) {
             Ok(None) => return Ok(()),
@@ -29,9 +36,16 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
             {
                 reason
             }
+            Err(Failure::NoAgent(reason)) if options.timeout.is_some() => {
+                if !has_warned && !time_left(options, start).is_zero() {
+                    warn(format_args!("{reason}; retrying until the timeout"));
+                    has_warned = true;
+                }
+                reason
+            }
             Err(failure) => return Err(failure),
         };
-        if options.timeout.is_some_and(|time| start.elapsed() >= time) {
+        if time_left(options, start).is_zero() {
             return Err(match has_responded {
                 true => Failure::TimeOver(missing),
                 false => Failure::NoAgent(missing),
@@ -41,12 +55,17 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
     }
 }
 
+fn time_left(options: &WaitOptions, start: Instant) -> Duration {
+    let timeout = options.timeout.unwrap_or(Duration::MAX);
+    timeout.saturating_sub(start.elapsed())
+}
+
 /// Checks once whether the awaited condition holds. Returns `None` if it does, and otherwise a
 /// description of what is missing.
 fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<String>, Failure> {
     let mut agent = Agent::find(&options.client)?;
-    if let Some(timeout) = options.timeout {
-        agent = agent.with_timeout(timeout.saturating_sub(start.elapsed()));
+    if options.timeout.is_some() {
+        agent = agent.with_timeout(time_left(options, start));
     }
     let (count, args) = match options.selectors.split_first() {
         None => return Ok(agent.info()?.not_ready),
@@ -64,14 +83,14 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
     if alive < count {
         let message = format!("{alive} of {count} members are alive");
         // Only the last message is shown, and the full list is large.
-        let is_last = |timeout| start.elapsed() + POLL_INTERVAL >= timeout;
-        if members.is_empty() && options.timeout.is_some_and(is_last) {
+        if members.is_empty() && time_left(options, start) <= POLL_INTERVAL {
             return Ok(Some(
                 selector.explain_no_match(&message, &agent.all_members()?),
             ));
         }
         return Ok(Some(message));
     }
+    wait_for_tags(&agent, TAGS_TIMEOUT.min(time_left(options, start)));
     // Check the filters last, because tags may still be arriving during the wait.
     if !selector.filters.is_empty() {
         let members = agent.current_members()?;
@@ -82,6 +101,19 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
         }
     }
     Ok(None)
+}
+
+/// Waits while any member is pending, for at most `timeout`. An error only ends the wait, because
+/// the count has been reached.
+fn wait_for_tags(agent: &Agent, timeout: Duration) {
+    let start = Instant::now();
+    let agent = agent.with_timeout(timeout);
+    while start.elapsed() < timeout
+        && let Ok(members) = agent.current_members()
+        && members.iter().any(|member| member.pending)
+    {
+        sleep(POLL_INTERVAL.min(timeout.saturating_sub(start.elapsed())));
+    }
 }
 
 #[cfg(test)]

@@ -51,3 +51,4 @@ mod systemd;
 mod tags;
 mod tcp;
 mod untrusted_input;
+mod wait;
