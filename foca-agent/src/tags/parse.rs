@@ -113,7 +113,10 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
 /// Parses a line as shells, `.env` files and Kubernetes write it: `export KEY="VALUE" # comment`.
 fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, String), String> {
     let Some((left, right)) = line.split_once('=') else {
-        return Err(format!("{line:?} is not KEY=VALUE"));
+        return Err(match starts_json_object(line) {
+            true => "this is JSON, as in serf's tags file: write one KEY=VALUE per line".to_owned(),
+            false => format!("{line:?} is not KEY=VALUE"),
+        });
     };
     let key = match left.trim().split_once(char::is_whitespace) {
         Some(("export", key)) => key.trim(),
@@ -184,6 +187,11 @@ fn near_miss(key: &str, value: &str, quote: Option<char>) -> Option<String> {
     } else {
         return None;
     })
+}
+
+fn starts_json_object(line: &str) -> bool {
+    let rest = line.strip_prefix('{').map(str::trim_start);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['"', '}']))
 }
 
 /// Returns the offset of the first `#` that follows whitespace.

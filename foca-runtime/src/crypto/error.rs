@@ -47,6 +47,8 @@ pub enum SecretError {
     Quoted,
     /// A key is followed by a comment on the same line.
     TrailingComment,
+    /// The secret is a JSON list of keys, such as serf's keyring file.
+    Json,
 }
 
 impl fmt::Display for SecretError {
@@ -70,6 +72,10 @@ impl fmt::Display for SecretError {
             Self::Quoted => f.write_str("a key is in quotes: remove them"),
             Self::TrailingComment => f.write_str(
                 "a key is followed by a comment: move the comment to its own line, starting with #",
+            ),
+            Self::Json => f.write_str(
+                "this is JSON, as in serf's keyring file: give one secret per line, without \
+                 brackets, quotes or commas",
             ),
             Self::NoDigit { char, place } => write!(
                 f,

@@ -12,7 +12,9 @@ use tracing::warn;
 use zeroize::Zeroizing;
 
 use crate::crypto::error::{PASSPHRASE_CHARS_MIN, SecretError};
-use crate::crypto::validate::{detect_mistake, has_wrapped_key, is_pem_header, is_wrapped_base64};
+use crate::crypto::validate::{
+    detect_mistake, has_wrapped_key, is_json_list, is_pem_header, is_wrapped_base64,
+};
 
 /// Maximum size of a secret file, in bytes.
 pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
@@ -26,6 +28,10 @@ const ARGON2_PASSES: u32 = 2;
 pub(crate) const PEM_REMEDY: &str = "a PEM header, and each line is a secret of its own, so anyone \
     can join the cluster: rotate to a generated key with the steps under \"Change the secret\" in \
     docs/SECURITY.md";
+
+/// The advice for a secret that is accepted, but is not what its author meant.
+const ROTATE: &str =
+    "rotate to a generated key with the steps under \"Change the secret\" in docs/SECURITY.md";
 
 /// The shared secret that encrypts and authenticates the datagrams of a cluster.
 ///
@@ -163,7 +169,13 @@ impl Secret {
                 Some(key) => Ok(key),
                 None => detect_mistake(line).map_or_else(|| derive_key(line, cluster), Err),
             })
-            .collect::<Result<_, _>>()?;
+            .collect::<Result<_, _>>()
+            .map_err(
+                |error| match error != SecretError::Memory && is_json_list(&self.text) {
+                    true => SecretError::Json,
+                    false => error,
+                },
+            )?;
         for warning in self.warnings() {
             warn!("{warning}");
         }
@@ -194,9 +206,9 @@ impl Secret {
         self.had_pem_header || self.entries().any(|(_, line)| is_pem_header(line))
     }
 
-    /// Returns a warning about a PEM header, or else for each passphrase among several entries,
-    /// because it may be a comment line that lacks its `#`, or part of a wrapped value. Such a secret
-    /// is still accepted, because it also occurs during a rotation.
+    /// Returns a warning about a PEM header or a JSON keyring, or else for each passphrase among
+    /// several entries, because it may be a comment line that lacks its `#`, or part of a wrapped
+    /// value. Such a secret is still accepted, because it also occurs during a rotation.
     fn warnings(&self) -> Vec<String> {
         let source = match &self.path {
             Some(path) => format!("the secret file {path:?}"),
@@ -208,6 +220,14 @@ impl Secret {
             )];
         }
         let entries = Vec::from_iter(self.entries());
+        if let [(_, line)] = entries[..]
+            && is_json_list(line)
+        {
+            return vec![format!(
+                "{source} is JSON, as in serf's keyring file, but the whole line is one \
+                 passphrase, so any edit changes the key: {ROTATE}"
+            )];
+        }
         // A secret with too many entries is rejected anyway.
         if !(2..=KEYS_MAX).contains(&entries.len()) {
             return Vec::new();
@@ -217,9 +237,10 @@ impl Secret {
         });
         let warnings = values.enumerate().filter_map(|(index, lines)| match lines {
             [(first, _), .., (last, _)] => Some(format!(
-                "lines {first} to {last} of {source} look like one wrapped base64 value, but each \
-                 line is a secret of its own. If so, keep only line {first}: joining the lines \
-                 would change the key. If you are rotating secrets, finish the rotation"
+                "INSECURE: lines {first} to {last} of {source} look like one wrapped base64 value, \
+                 but each line is a secret of its own. If it encodes a key file, anyone knows line \
+                 {first} and can join the cluster. Do not join or delete lines, but {ROTATE}. If \
+                 you are rotating secrets, finish the rotation"
             )),
             [(number, line)] if parse_hex_key(line).is_none() => {
                 // Peers encrypt with the first entry, so dropping it at once would split the cluster.
@@ -482,6 +503,10 @@ mod tests {
                     warning.contains(range) && warning.contains("wrapped"),
                     "{warning}"
                 );
+                assert!(
+                    warning.contains("INSECURE") && warning.contains("rotate to a generated key")
+                );
+                assert!(!warning.contains("keep only"), "{warning}");
                 assert!(!warning.contains("title") && !warning.contains(&rest[..8]));
             }
         }
@@ -493,10 +518,31 @@ mod tests {
             format!("{full}\n{KEY}"),
             format!("{full}\nProduction cluster"),
         ] {
-            assert!(warnings(&apart).concat().contains("INSECURE"), "{apart}");
+            let warnings = warnings(&apart).concat();
+            assert!(
+                warnings.contains("INSECURE") && !warnings.contains("wrapped"),
+                "{apart}"
+            );
         }
         let wrapped = ids(format!("{full}\n{short}"), "").unwrap();
         assert_eq!(wrapped[..1], ids(full, "").unwrap());
+    }
+
+    #[test]
+    fn only_a_json_list_is_named_as_a_keyring() {
+        for json in [
+            format!("\u{feff}[\r\n  \"{PASSPHRASE}\"\r\n]\r\n"),
+            format!("[\"{KEY}\"]"),
+        ] {
+            assert_eq!(ids(json, ""), Err(SecretError::Json));
+        }
+        let titled = format!("[prod]\n{KEY}\n[test]");
+        assert_eq!(ids(titled, ""), Err(SecretError::TooShort));
+        assert!(
+            Secret::from(format!("[{PASSPHRASE}]"))
+                .warnings()
+                .is_empty()
+        );
     }
 
     #[test]

@@ -89,6 +89,17 @@ pub(crate) fn is_pem_header(line: &str) -> bool {
         && !label.contains("--")
 }
 
+/// Returns whether `text` looks like a JSON list of strings.
+pub(crate) fn is_json_list(text: &str) -> bool {
+    let text = text.trim_start_matches('\u{feff}').trim();
+    let items = text
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'));
+    items
+        .map(str::trim)
+        .is_some_and(|items| items.starts_with('"') && items.ends_with('"'))
+}
+
 fn is_hex(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
