@@ -69,8 +69,8 @@ pub(crate) async fn run(runner: &Runner, mut events: mpsc::Receiver<QueuedEvent>
     }
 }
 
-/// Passes a query to the first handler that subscribes to its name, or else to the first that
-/// subscribes to all queries.
+/// Passes a query to the first handler for `query:NAME`, or else for `query`, or else for all
+/// events. That one comes last because it often only logs.
 ///
 /// If there is no such handler, the query is dropped, which notifies its sender that it was not
 /// handled.
@@ -79,11 +79,11 @@ pub(crate) fn dispatch_query(handlers: &[RunningHandler], query: Query) {
         return;
     }
     let runners = || handlers.iter().map(|running| &running.runner);
-    let mut candidates = runners().filter(|runner| runner.accepts_from(&query.from));
-    let named = candidates
-        .clone()
-        .find(|runner| runner.handler.subscribes_to_name(QUERY, &query.name));
-    let runner = named.or_else(|| candidates.find(|runner| runner.handler.subscribes_to(QUERY)));
+    let candidates = || runners().filter(|runner| runner.accepts_from(&query.from));
+    let runner = candidates()
+        .find(|runner| runner.handler.subscribes_to_name(QUERY, &query.name))
+        .or_else(|| candidates().find(|runner| runner.handler.has_pattern(QUERY)))
+        .or_else(|| candidates().find(|runner| runner.handler.subscribes_to(QUERY)));
     if let Some(runner) = runner.cloned() {
         let deadline = Instant::now() + query.within;
         spawn(async move {
