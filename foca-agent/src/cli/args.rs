@@ -23,7 +23,7 @@ use crate::cli::tuning::Tuning;
 #[cfg(not(unix))]
 use crate::cli::unix_only;
 #[cfg(unix)]
-use crate::handlers::spec::{Handler, parse_handler};
+use crate::handlers::spec::{Handler, parse_handler, split_handlers_warning};
 use crate::tags::parse::parse_tag;
 use crate::util::member_names::parse_name;
 use crate::util::time::parse_time;
@@ -320,7 +320,10 @@ impl AgentOptions {
     pub(crate) fn warnings(&self) -> Vec<String> {
         let in_file = self.file.iter().flat_map(|file| file.warnings.clone());
         let table_tags = self.file.as_ref().map_or(&[][..], |file| &file.table_tags);
-        in_file.chain(self.settings.warnings(table_tags)).collect()
+        let warnings = in_file.chain(self.settings.warnings(table_tags));
+        #[cfg(unix)]
+        let warnings = warnings.chain(split_handlers_warning(&self.handler));
+        warnings.collect()
     }
 
     /// Adds the config file's path to `failure` if a value in that file caused it.

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::handlers::metrics::Counters;
 use crate::handlers::runner::Runner;
 use crate::handlers::serf_format::line;
-use crate::handlers::spec::{Handler, LEAVE, MEMBER_EVENTS};
+use crate::handlers::spec::{Handler, JOIN, LEAVE, MEMBER_EVENTS, UPDATE};
 
 /// Time per cluster member that is added to the minimum interval between batches of handler runs.
 /// The interval grows with the cluster because changes become more frequent, and starting a process
@@ -112,7 +112,7 @@ fn batch_interval(members: usize) -> Duration {
 /// The name of a serf member event, and the member that it concerns.
 type MemberEvent = (&'static str, Arc<MemberView>);
 
-/// For each name, the active member for which `member-join` ran last.
+/// For each name, the active member for which `member-join` or `member-update` ran last.
 #[derive(Default)]
 struct LastJoined(BTreeMap<String, NodeId>);
 
@@ -152,18 +152,21 @@ fn events(handler: &Handler, update: &Update, joined: &mut LastJoined) -> Vec<Me
         .roster_changes(|_| true)
         .into_iter()
         .filter_map(tag_update)
-        .filter(|(_, member)| handler.accepts(member));
-    filtered
-        .into_iter()
-        .filter_map(membership_event)
-        .chain(updated)
-        .collect()
+        .filter(|(_, member)| handler.subscribes_to(UPDATE) && handler.accepts(member));
+    let mut events = Vec::from_iter(filtered.into_iter().filter_map(membership_event));
+    for (event, member) in updated {
+        // The last tags of a crashed process can follow the join of its successor, and then the
+        // handler has the old address again.
+        joined.0.insert(member.name().to_owned(), member.id);
+        events.push((event, member));
+    }
+    events
 }
 
 fn membership_event(change: RosterChange) -> Option<MemberEvent> {
     let is_new_failure = change.was_active() || change.member().is_missing();
     let (event, member) = match change.kind {
-        ChangeKind::Joined | ChangeKind::Moved => ("member-join", change.after),
+        ChangeKind::Joined | ChangeKind::Moved => (JOIN, change.after),
         ChangeKind::Left | ChangeKind::Unmatched if change.was_active() => {
             (LEAVE, change.after.or(change.before))
         }
@@ -188,7 +191,7 @@ fn tag_update(change: RosterChange) -> Option<MemberEvent> {
     let stays = matches!(change.kind, ChangeKind::Updated | ChangeKind::Restarted);
     let after = change.after.filter(|_| stays)?;
     let has_changed = change.before?.iter_tags().ne(after.iter_tags());
-    has_changed.then_some(("member-update", after))
+    has_changed.then_some((UPDATE, after))
 }
 
 #[cfg(test)]

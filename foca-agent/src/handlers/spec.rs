@@ -18,17 +18,13 @@ const ALL: &str = "*";
 /// The event whose handler receives the full member list instead of individual changes.
 pub(crate) const MEMBERS: &str = "members";
 
+pub(crate) const JOIN: &str = "member-join";
 pub(crate) const LEAVE: &str = "member-leave";
+pub(crate) const UPDATE: &str = "member-update";
 
 /// The names of serf's member events. The events of one membership update are handled in this
 /// order, so that a handler sees an address released before it is reused.
-pub(crate) const MEMBER_EVENTS: [&str; 5] = [
-    LEAVE,
-    "member-failed",
-    "member-reap",
-    "member-join",
-    "member-update",
-];
+pub(crate) const MEMBER_EVENTS: [&str; 5] = [LEAVE, "member-failed", "member-reap", JOIN, UPDATE];
 
 /// The event pattern that matches every user event. `user:NAME` matches only those called NAME.
 pub(crate) const USER: &str = "user";
@@ -160,9 +156,12 @@ impl Handler {
 
     /// Returns whether the handler subscribes to `event`, explicitly or through `*`.
     pub(crate) fn subscribes_to(&self, event: &str) -> bool {
-        self.on
-            .iter()
-            .any(|pattern| pattern == ALL || pattern == event)
+        self.has_pattern(event) || self.has_pattern(ALL)
+    }
+
+    /// Returns whether the handler lists exactly this event pattern.
+    pub(crate) fn has_pattern(&self, pattern: &str) -> bool {
+        self.on.iter().any(|listed| listed == pattern)
     }
 
     /// Returns whether the handler subscribes to exactly `event:name`, such as `user:deploy`.
@@ -174,7 +173,7 @@ impl Handler {
     /// Replaces a subscription to all events (`*`) with one to member events only, and logs a
     /// warning. This is for agents that do not authenticate their peers.
     pub(crate) fn restrict_to_member_events(mut self) -> Self {
-        if self.on.iter().any(|event| event == ALL) {
+        if self.has_pattern(ALL) {
             warn!(
                 "handler {self} runs only for member events: user events and queries \
                  need a secret, or --plaintext send"
@@ -190,6 +189,22 @@ impl Handler {
         let is_remote = |event: &String| event.starts_with(USER) || event.starts_with(QUERY);
         self.on.iter().any(is_remote)
     }
+}
+
+/// Returns a warning if joins and graceful leaves go to different handlers. Each handler coalesces
+/// its own changes, so one can see a leave and a join where the other sees only a restart.
+pub(crate) fn split_handlers_warning(handlers: &[Handler]) -> Option<String> {
+    let find = |event, without| {
+        handlers
+            .iter()
+            .find(|handler| handler.subscribes_to(event) && !handler.subscribes_to(without))
+    };
+    let (join, leave) = (find(JOIN, LEAVE)?, find(LEAVE, JOIN)?);
+    Some(format!(
+        "handlers {join} and {leave} run independently, so a list that they share can lose a \
+         restarted member or have it twice: give both events to one handler that branches on \
+         $SERF_EVENT, as under \"Combine join and leave handlers\" in docs/SERF.md"
+    ))
 }
 
 /// Returns whether `name` is valid for an event or a query.

@@ -38,6 +38,8 @@ mod secrets;
 #[cfg(target_os = "linux")]
 mod seed_aliases;
 mod serf;
+#[cfg(target_os = "linux")]
+mod serf_manual;
 mod shutdown;
 #[cfg(target_os = "linux")]
 mod socket_directory;
