@@ -16,6 +16,8 @@ mod routes;
 #[cfg(feature = "server")]
 mod server;
 mod service;
+#[cfg(test)]
+mod watch_tests;
 
 pub use body::{Body, json};
 #[allow(deprecated)]

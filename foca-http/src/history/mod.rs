@@ -11,6 +11,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Serialize, Serializer};
 
+use crate::Filter;
 use user_event::UserEventRecord;
 
 /// Maximum number of history entries. The oldest are evicted first.
@@ -60,26 +61,19 @@ pub(crate) struct Entry {
 #[derive(Serialize)]
 #[serde(rename_all = "lowercase", tag = "event")]
 pub(crate) enum EventKind {
-    Tags {
-        tags: Tags,
-    },
+    /// The member's tags changed to `tags`. The entry's snapshot has the earlier ones.
+    Tags { tags: Tags },
     /// A probe from this node to the member failed.
     Silent,
     /// The member broadcast a user event.
     User(Box<UserEventRecord>),
     /// This node refuted suspicions that peers had raised about it.
-    Accused {
-        times: u64,
-    },
+    Accused { times: u64 },
     /// The local process stalled.
-    Stalled {
-        seconds: u64,
-    },
+    Stalled { seconds: u64 },
     /// An event of [`EventSink`](state_events::EventSink), such as `up`.
     #[serde(untagged)]
-    State {
-        event: &'static str,
-    },
+    State { event: &'static str },
 }
 
 /// A member's address, name and tags at the time of an event. The tags are used only for filtering.
@@ -101,8 +95,7 @@ impl MemberSnapshot {
 
     /// Returns the value of a tag, or the empty string if it is missing.
     pub(crate) fn tag(&self, key: &str) -> &str {
-        let found = pairs(&self.0).skip(1).find(|(other, _)| *other == key);
-        found.map_or("", |(_, value)| value)
+        find_tag(pairs(&self.0).skip(1), key)
     }
 }
 
@@ -144,6 +137,11 @@ fn pairs(packed: &str) -> impl Iterator<Item = (&str, &str)> {
     std::iter::from_fn(move || Some((parts.next()?, parts.next()?)))
 }
 
+fn find_tag<'a>(mut tags: impl Iterator<Item = (&'a str, &'a str)>, key: &str) -> &'a str {
+    let found = tags.find(|(other, _)| *other == key);
+    found.map_or("", |(_, value)| value)
+}
+
 impl Serialize for Tags {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(pairs(&self.0))
@@ -151,6 +149,17 @@ impl Serialize for Tags {
 }
 
 impl Entry {
+    /// Returns whether the member matches all `filters`. For a change of tags, either the old or the
+    /// new ones may match, because a client must also learn that a member has stopped matching.
+    pub(crate) fn matches(&self, filters: &[Filter]) -> bool {
+        if let EventKind::Tags { tags } = &self.kind
+            && Filter::all_accept(filters, |key| find_tag(pairs(&tags.0), key))
+        {
+            return true;
+        }
+        Filter::all_accept(filters, |key| self.member.tag(key))
+    }
+
     fn bytes(&self) -> usize {
         let payload_bytes = match &self.kind {
             EventKind::Tags { tags } => tags.0.len(),

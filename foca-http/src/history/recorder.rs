@@ -11,9 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 use foca_runtime::metadata::{AnyEvent, Received, UserEvents};
 use foca_runtime::metrics::DriverStats;
 use foca_runtime::protocol::{Broadcasts, Codec};
-use foca_runtime::{
-    Addressable, ChangeKind, Handle, MemberView, ProbeFailures, RosterChange, Updates,
-};
+use foca_runtime::{Addressable, Handle, MemberView, ProbeFailures, RosterChange, Updates};
 
 use crate::history::state_events::EventSink;
 use crate::history::user_event::UserEventRecord;
@@ -97,7 +95,7 @@ where
 
     /// Records pending events. Returns the time at which to poll again unless woken earlier, or
     /// `None` once the history is dropped or the node has stopped.
-    fn poll_events(&mut self, cx: &mut Context<'_>) -> Option<Instant> {
+    pub(crate) fn poll_events(&mut self, cx: &mut Context<'_>) -> Option<Instant> {
         let history = self.history.upgrade()?;
         // Takes at most one update and one user event per call, because peers can produce them
         // faster than they are recorded.
@@ -188,16 +186,30 @@ fn entry<I: Addressable>(kind: EventKind, member: &MemberView<I>) -> Entry {
 
 fn record_change<I: Addressable>(change: &RosterChange<I>, entries: &mut Vec<Entry>) {
     let member = change.member();
+    let is_active = member.state.is_active();
+    // `tags` precedes a departure and follows an arrival, so that it concerns a running member.
+    if !is_active {
+        entries.extend(tags_entry(change));
+    }
     if !member.is_me {
         let events = EventSink::History.events(change).into_iter();
         entries.extend(events.map(|(event, member)| entry(EventKind::State { event }, member)));
     }
-    if let (ChangeKind::Updated, Some(before)) = (change.kind, &change.before)
-        && before.iter_tags().ne(member.iter_tags())
-    {
-        let tags = tags(Some(member));
-        entries.push(entry(EventKind::Tags { tags }, member));
+    if is_active {
+        entries.extend(tags_entry(change));
     }
+}
+
+/// Returns a `tags` entry if the member's tags changed, whatever else happened to it.
+fn tags_entry<I: Addressable>(change: &RosterChange<I>) -> Option<Entry> {
+    let (before, after) = (change.before.as_deref()?, change.after.as_deref()?);
+    before.iter_tags().ne(after.iter_tags()).then(|| {
+        let new = tags(Some(after));
+        let mut entry = entry(EventKind::Tags { tags: new }, after);
+        let (addr, name) = entry.member.addr_and_name();
+        entry.member = MemberSnapshot::new(addr, name, &tags(Some(before)));
+        entry
+    })
 }
 
 /// Captures a member's address, name and tags for a history entry. `member` is `None` if only the

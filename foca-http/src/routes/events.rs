@@ -156,7 +156,7 @@ impl http_body::Body for EventStream {
         while text.len() < CHUNK_BYTES
             && let Some(entry) = log.get(this.next)
         {
-            if Filter::all_accept(&this.filters, |key| entry.member.tag(key)) {
+            if entry.matches(&this.filters) {
                 let _ = writeln!(text, "id: {start}-{}", this.next);
                 text.extend([b"data: ", &*to_json(entry), b"\n\n"].concat());
             }
