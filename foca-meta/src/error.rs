@@ -34,6 +34,9 @@ foca_core::errors! {
 }
 
 /// An error from sending a query or responding to one.
+///
+/// Only `TooLong`, `TooMany` and `NeedsNative` guarantee that the query was not sent. After any
+/// other error, repeat a query only if handling it twice is safe.
 #[derive(Clone, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum QueryError {
@@ -43,28 +46,31 @@ pub enum QueryError {
     /// The node already has [`OUTGOING_QUERIES_MAX`](crate::OUTGOING_QUERIES_MAX) queries
     /// outstanding, or nearly as many and the peer is busy.
     TooMany,
-    /// The peer is not active, or it failed, left or restarted before it responded.
+    /// The peer is not active, or it failed, left or restarted before it responded. In the latter
+    /// cases it may have handled the query.
     Down,
     /// The peer does not support queries: it runs without metadata, events and queries.
     #[doc(alias = "Unsupported")]
     TakesNoPart,
-    /// The query timed out. The peer may or may not have received it.
+    /// The query timed out. The peer may or may not have handled it, or may still be doing so.
     #[doc(alias = "Timeout")]
     NoAnswer,
     /// The query timed out while the peer was refusing it, or an earlier one, because of overload.
     /// It may still have been handled, because a delayed copy can arrive after the refusal.
     Busy,
-    /// The peer has no handler for queries of this name.
+    /// The peer declined the query: it has no handler for this name, or its handler dropped the
+    /// query without responding, as a cancelled task does.
     #[doc(alias = "NoHandler")]
     Unanswered,
-    /// The remote handler failed.
+    /// The remote handler failed or panicked, possibly after doing some or all of its work.
     Failed {
         /// The handler's nonzero status, such as a process exit code.
         code: u8,
         /// The handler's error output.
         text: Vec<u8>,
     },
-    /// The local node has left, has stopped, or was permanently declared down.
+    /// The local node has left, has stopped, or was permanently declared down. If the query was
+    /// already pending, the peer may still handle it.
     Stopped,
     /// The node uses `Wire::Foca2`, which cannot carry queries.
     NeedsNative,
@@ -75,18 +81,18 @@ impl fmt::Display for QueryError {
         f.write_str(match self {
             Self::TooLong => "queries and responses are limited to 1,024 bytes, names to 64",
             Self::TooMany => "too many outstanding queries (limit 16,384); retry later",
-            Self::Down => "member is not active",
+            Self::Down => "member is not active, or departed before it responded",
             Self::TakesNoPart => "member does not support queries",
-            Self::NoAnswer => "query timed out",
-            Self::Busy => "member is busy with other queries; retry later",
-            Self::Unanswered => "member has no handler for this query",
+            Self::NoAnswer => "query timed out; it may have been handled",
+            Self::Busy => "member is busy with other queries; this one may have been handled",
+            Self::Unanswered => "member has no handler for this query, or the handler dropped it",
             Self::Failed { code, text } => {
                 let text = String::from_utf8_lossy(text);
                 // A peer chose the text, so control and bidirectional characters are escaped.
                 let text = text.trim_end().escape_debug();
                 return write!(f, "query handler failed with code {code}: {text}");
             }
-            Self::Stopped => "node has left the cluster or stopped",
+            Self::Stopped => "node has left the cluster or stopped; the query may have been sent",
             Self::NeedsNative => "queries require Wire::Native",
         })
     }

@@ -173,7 +173,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Queries<I, C,
 }
 
 /// An incoming query, sent with [`Handle::query`]. Dropping it without a response tells the sender
-/// that this node has no handler for it.
+/// that this node has no handler for it, or during a panic, that the handler failed with code 1.
 #[non_exhaustive]
 pub struct Query<
     I: Addressable = NodeId,
@@ -258,6 +258,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Reply<I, C, B> {
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for Reply<I, C, B> {
     fn drop(&mut self) {
+        // Declining would tell the sender that nothing has run.
+        if std::thread::panicking() {
+            let _ = self.send(1, b"handler panicked");
+        }
         if let Some(query) = self.query.take() {
             let shared = self.node.shared();
             shared.command(|state, _| state.engine.node.decline(&query));
