@@ -113,6 +113,10 @@ impl Agent {
         check_length(body, BODY_BYTES_MAX)?;
         let mut stream = control::connect(&self.path, head_timeout).map_err(io_failure)?;
         write!(stream, "{head}{body}").map_err(io_failure)?;
+        let io_failure = |error| match request.starts_with("POST ") {
+            true => incomplete(request, error),
+            false => io_failure(error),
+        };
         let mut reader = BufReader::new(TimeoutReader {
             stream,
             timeout: head_timeout,
@@ -148,9 +152,7 @@ impl Agent {
     pub(crate) fn request_text(&self, request: &str, body: &str) -> Result<String, Failure> {
         let mut text = String::new();
         let read = self.request(request, body)?.read_to_string(&mut text);
-        read.map_err(|error| {
-            Failure::NoAgent(format!("incomplete response from the agent: {error}"))
-        })?;
+        read.map_err(|error| incomplete(request, error))?;
         Ok(text)
     }
 
@@ -221,6 +223,15 @@ fn explain_timeout(error: io::Error, timeout: Duration) -> io::Error {
     }
     let message = format!("timed out after {timeout:.0?}; the process may be stopped");
     io::Error::new(ErrorKind::TimedOut, message)
+}
+
+/// Reports that `request` was sent, but its response did not arrive in full.
+pub(crate) fn incomplete(request: &str, error: io::Error) -> Failure {
+    let hint = match request.starts_with("POST ") {
+        true => "; the command may have taken effect, or may still do so",
+        false => "",
+    };
+    Failure::NoAgent(format!("incomplete response from the agent: {error}{hint}"))
 }
 
 fn unreachable(path: &Path, error: io::Error) -> Failure {

@@ -8,7 +8,7 @@ use foca_runtime_tokio::text::sanitize;
 use serde_json::{Value, json};
 
 use crate::Failure;
-use crate::client::connection::{Agent, parse};
+use crate::client::connection::{Agent, incomplete, parse};
 use crate::client::output::warn;
 use crate::client::schema::{Member, MemberRef, Response};
 use crate::client::selector::{Selector, reject_split_filter};
@@ -85,13 +85,13 @@ impl<'a> Query<'a> {
     ) -> Result<QueryOutcome, Failure> {
         let members = agent.current_members()?;
         let body = self.request_body(agent, &members)?;
-        let stopped =
-            |error| Failure::NoAgent(format!("incomplete response from the agent: {error}"));
+        let request = "POST /v1/query";
+        let stopped = |error| incomplete(request, error);
         let shared = shared_names(&members);
         let agent = agent.with_timeout(self.timeout);
         let mut outcome = QueryOutcome::default();
         let mut received = 0;
-        for line in agent.request("POST /v1/query", &body.to_string())?.lines() {
+        for line in agent.request(request, &body.to_string())?.lines() {
             let line = line.map_err(stopped)?;
             let mut response: Response = parse(&line)?;
             let MemberRef { addr, name } = &mut response.member;

@@ -14,7 +14,7 @@ use crate::control::filter_check::{check_filters, explain_no_match};
 use crate::control::member_ref::MemberRef;
 use crate::control::query::parse_filters;
 use crate::control::request::{
-    bad_request, check_name, parse_body, too_long, unavailable, unknown_member,
+    bad_request, check_name, decode_payload, parse_body, too_long, unavailable, unknown_member,
 };
 use crate::daemon::forget::{address_event, forget, member_events};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
@@ -26,6 +26,8 @@ struct EventRequest {
     name: String,
     #[serde(default)]
     payload: String,
+    #[serde(default)]
+    payload_base64: String,
 }
 
 #[derive(Deserialize)]
@@ -74,7 +76,9 @@ impl Removal {
 const FORGET_BY_ADDRESS_HINT: &str = "; if peers still list it, run `foca-agent forget IP:PORT`";
 
 pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
-    let EventRequest { name, payload } = parse_body(body)?;
+    let request: EventRequest = parse_body(body)?;
+    let payload = decode_payload(&request.payload, &request.payload_base64)?;
+    let name = request.name;
     check_name(&name)?;
     if name.starts_with(RESERVED_PREFIX) {
         let message = format!(

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use base64ct::{Base64, Encoding as _};
 use bytes::Bytes;
 use foca_http::{Body, Filter, Problem};
 use foca_runtime_tokio::limits::{QUERY_BYTES_MAX, QUERY_TIME_MAX};
@@ -20,7 +21,10 @@ use tokio::time::Instant;
 
 use crate::control::filter_check::{check_filters, explain_no_match};
 use crate::control::member_ref::MemberRef;
-use crate::control::request::{bad_request, check_name, parse_body, too_long, unknown_member};
+use crate::control::request::{
+    bad_request, check_name, decode_payload, parse_body, too_long, unknown_member,
+};
+use crate::handlers::spec::is_user_name;
 use crate::handlers::stderr::split_stderr;
 use crate::util::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
 
@@ -33,6 +37,7 @@ const IN_FLIGHT_MAX: usize = 1_000;
 struct QueryRequest {
     name: String,
     payload: String,
+    payload_base64: String,
     /// Tag filters, all of which must match.
     tag: Vec<String>,
     /// Names or addresses of the members to query. Empty means all members.
@@ -51,7 +56,8 @@ const fn default_timeout() -> u64 {
 pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
     let query: QueryRequest = parse_body(body)?;
     check_name(&query.name)?;
-    if query.name.len() + query.payload.len() > QUERY_BYTES_MAX {
+    let payload = decode_payload(&query.payload, &query.payload_base64)?;
+    if query.name.len() + payload.len() > QUERY_BYTES_MAX {
         let message = format!("name and payload together exceed {QUERY_BYTES_MAX} bytes");
         return Err(too_long(message));
     }
@@ -69,7 +75,9 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let responses = ResponseStream {
             job: Arc::new(Job {
                 handle: handle.clone(),
-                query,
+                name: query.name,
+                payload,
+                time_limit,
                 common,
             }),
             pending: members.into_iter(),
@@ -144,7 +152,9 @@ pub(crate) fn parse_filters(filters: &[String]) -> Result<Vec<Filter>, Problem> 
 /// The state that the queries to all selected members share.
 struct Job {
     handle: Handle,
-    query: QueryRequest,
+    name: String,
+    payload: Vec<u8>,
+    time_limit: Duration,
     common: Common,
 }
 
@@ -220,6 +230,9 @@ enum Outcome {
     Response {
         code: u8,
         answer: String,
+        /// The exact bytes, if `answer` had to replace some.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        answer_base64: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         stderr: Option<String>,
     },
@@ -230,33 +243,31 @@ enum Outcome {
 }
 
 async fn query_member(job: Arc<Job>, member: Arc<MemberView>) -> Vec<u8> {
-    let query = &job.query;
     let start = Instant::now();
-    let time_limit = Duration::from_secs(query.timeout);
-    let payload = query.payload.as_bytes();
     let result = job
         .handle
-        .query(&member.id, &query.name, payload, time_limit)
+        .query(&member.id, &job.name, &job.payload, job.time_limit)
         .await;
     let reply = Reply {
         seconds: start.elapsed().as_secs_f64(),
         outcome: match result {
             Ok(text) => Outcome::from_response(0, &text),
             Err(QueryError::Failed { code, text }) => Outcome::from_response(code, &text),
-            Err(cause) => Outcome::from_error(&cause, query, time_limit),
+            Err(cause) => Outcome::from_error(&cause, &job, member.state),
         },
     };
     job.common.line(&member, Some(reply))
 }
 
 impl Outcome {
-    fn from_response(code: u8, text: &[u8]) -> Self {
-        let text = String::from_utf8_lossy(text);
-        let (text, stderr) = match code {
-            0 => (&*text, None),
-            _ => split_stderr(&text),
+    fn from_response(code: u8, bytes: &[u8]) -> Self {
+        let (stdout, stderr) = match code {
+            0 => (bytes, None),
+            _ => split_stderr(bytes),
         };
-        let stderr = stderr.map(|text| replace_controls(text, &['\n', '\t']).into_owned());
+        let stderr = stderr.map(String::from_utf8_lossy);
+        let stderr = stderr.map(|text| replace_controls(&text, &['\n', '\t']).into_owned());
+        let text = String::from_utf8_lossy(stdout);
         // A bare CR would let the response overwrite the line that names its sender.
         let lines = text
             .split("\r\n")
@@ -264,31 +275,75 @@ impl Outcome {
         let answer = Vec::from_iter(lines).join("\r\n");
         Self::Response {
             code,
+            answer_base64: (answer.as_bytes() != stdout).then(|| Base64::encode_string(stdout)),
             answer,
             stderr,
         }
     }
 
-    fn from_error(cause: &QueryError, query: &QueryRequest, time_limit: Duration) -> Self {
+    /// Describes why a member did not respond. `state` is its state when it was selected.
+    fn from_error(cause: &QueryError, job: &Job, state: State) -> Self {
+        // Operators repeat a job that they believe did not run. Internal queries have no effects.
+        let hint = match state.is_active() && is_user_name(&job.name) {
+            true => "; the query may have run",
+            false => "",
+        };
         let (error, message) = match cause {
-            QueryError::NoAnswer => ("no_answer", format!("no answer in {time_limit:?}")),
-            QueryError::Down => ("down", "down".to_owned()),
+            QueryError::NoAnswer => ("no_answer", format!("no answer in {:?}", job.time_limit)),
+            QueryError::Down => ("down", format!("down{hint}")),
             QueryError::TakesNoPart => {
                 let message = "no answer: its version does not support queries";
                 ("takes_no_part", message.to_owned())
             }
             QueryError::Unanswered => (
                 "unanswered",
-                format!("no answer: no handler for query {}", query.name),
+                format!("no answer: no handler for query {}", job.name),
             ),
-            QueryError::Busy => ("busy", "no answer: too many concurrent queries".to_owned()),
-            QueryError::TooLong
-            | QueryError::TooMany
-            | QueryError::Failed { .. }
-            | QueryError::Stopped
-            | QueryError::NeedsNative
-            | _ => ("not_asked", format!("not sent: {cause}")),
+            QueryError::Busy => {
+                let message = format!("no answer: too many concurrent queries{hint}");
+                ("busy", message)
+            }
+            QueryError::TooLong | QueryError::TooMany | QueryError::NeedsNative => {
+                ("not_asked", format!("not sent: {cause}"))
+            }
+            QueryError::Stopped => ("no_answer", format!("no answer: this agent stopped{hint}")),
+            QueryError::Failed { .. } | _ => ("no_answer", format!("no answer: {cause}{hint}")),
         };
         Self::NoResponse { error, message }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::daemon::node::alone;
+
+    #[tokio::test]
+    async fn unknown_outcomes_are_not_reported_as_certain() {
+        let job = Job {
+            handle: alone(),
+            name: "migrate".to_owned(),
+            payload: Vec::new(),
+            time_limit: Duration::from_secs(5),
+            common: Common {
+                of: 1,
+                warnings: Vec::new(),
+            },
+        };
+        for (cause, state, expected, may_have_run) in [
+            (QueryError::Stopped, State::Alive, "no_answer", true),
+            (QueryError::Busy, State::Alive, "busy", true),
+            (QueryError::Down, State::Suspect, "down", true),
+            (QueryError::Down, State::Down, "down", false),
+            (QueryError::TooMany, State::Alive, "not_asked", false),
+            (QueryError::TooLong, State::Alive, "not_asked", false),
+        ] {
+            let Outcome::NoResponse { error, message } = Outcome::from_error(&cause, &job, state)
+            else {
+                panic!("{cause} is not a response");
+            };
+            let actual = (error, message.contains("may have run"));
+            assert_eq!(actual, (expected, may_have_run), "{message}");
+        }
     }
 }

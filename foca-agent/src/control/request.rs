@@ -1,5 +1,6 @@
 //! Request parsing and error responses shared by the control routes.
 
+use base64ct::{Base64, Encoding as _};
 use foca_http::Problem;
 use foca_runtime_tokio::limits::QUERY_NAME_BYTES_MAX;
 use http::StatusCode;
@@ -18,6 +19,17 @@ pub(crate) const WARNING_HEADER: &str = "foca-warning";
 pub(crate) fn parse_body<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
     serde_json::from_slice(body)
         .map_err(|error| bad_request("bad_json", format!("invalid request body: {error}")))
+}
+
+/// Returns the bytes that a request gives as either `payload` or `payload_base64`.
+pub(crate) fn decode_payload(text: &str, base64: &str) -> Result<Vec<u8>, Problem> {
+    let bytes = match (text, base64) {
+        (_, "") => Ok(text.into()),
+        ("", _) => Base64::decode_vec(base64)
+            .map_err(|_| "`payload_base64` must be standard, padded base64 without line breaks"),
+        _ => Err("specify either `payload` or `payload_base64`"),
+    };
+    bytes.map_err(|message| bad_request("bad_json", message))
 }
 
 /// Rejects a query or event name that no handler could match.

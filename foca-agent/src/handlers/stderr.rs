@@ -46,9 +46,10 @@ pub(crate) fn append_stderr(mut response: Vec<u8>, stderr: &[u8]) -> Vec<u8> {
 }
 
 /// Splits the response of a failed handler into its stdout and, if present, its stderr.
-pub(crate) fn split_stderr(response: &str) -> (&str, Option<&str>) {
-    match response.split_once(SEPARATOR) {
-        Some((stdout, stderr)) => (stdout, Some(stderr)),
+pub(crate) fn split_stderr(response: &[u8]) -> (&[u8], Option<&[u8]>) {
+    let mut windows = response.windows(SEPARATOR.len());
+    match windows.position(|window| window == SEPARATOR.as_bytes()) {
+        Some(at) => (&response[..at], Some(&response[at + SEPARATOR.len()..])),
         None => (response, None),
     }
 }
@@ -64,14 +65,15 @@ mod tests {
         };
         assert_eq!(join("out\n", "\n"), "out\n");
         let response = join("out\n", "a\u{1b}\nb\n");
-        assert_eq!(split_stderr(&response), ("out\n", Some("a\u{fffd}\nb")));
+        let expected = (&b"out\n"[..], Some("a\u{fffd}\nb".as_bytes()));
+        assert_eq!(split_stderr(response.as_bytes()), expected);
         for len in 990..=RESPONSE_BYTES_MAX {
             let stdout = "x".repeat(len);
             let response = join(&stdout, &("é".repeat(500) + "!"));
             assert!(response.len() <= RESPONSE_BYTES_MAX);
-            let (kept, stderr) = split_stderr(&response);
-            assert_eq!(kept, stdout);
-            assert!(stderr.is_none_or(|text| text.ends_with('!')));
+            let (kept, stderr) = split_stderr(response.as_bytes());
+            assert_eq!(kept, stdout.as_bytes());
+            assert!(stderr.is_none_or(|text| text.ends_with(b"!")));
         }
     }
 }

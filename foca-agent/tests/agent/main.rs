@@ -31,6 +31,7 @@ mod operating;
 #[cfg(target_os = "linux")]
 mod pause;
 mod query;
+mod query_results;
 mod roster;
 #[cfg(target_os = "linux")]
 mod routing;
