@@ -42,6 +42,7 @@ mod serf;
 #[cfg(target_os = "linux")]
 mod serf_manual;
 mod shutdown;
+mod sidecar;
 #[cfg(target_os = "linux")]
 mod socket_directory;
 #[cfg(target_os = "linux")]
