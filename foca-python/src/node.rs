@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{OwnedFd, RawFd};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
-use std::thread;
 use std::time::Duration;
+use std::{io, mem, thread};
 
 use foca_runtime_tokio::error::MetaError;
 use foca_runtime_tokio::io::BoundSockets;
@@ -360,6 +359,16 @@ impl Node {
             (name, value)
         });
         Ok(named.collect())
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        // Leak the log after a fork, because a daemon may have closed its descriptors and reused
+        // their numbers.
+        if !self.lifecycle.is_here() {
+            mem::forget(Python::attach(|py| self.log.clone_ref(py)));
+        }
     }
 }
 

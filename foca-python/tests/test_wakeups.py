@@ -90,6 +90,27 @@ if child == 0:
 print(os.waitpid(child, 0)[1])
 """
 
+# The daemon's files get the numbers of all descriptors that it has closed.
+DAEMON = """
+import gc, threading
+
+with join() as node:
+    node.ready()
+while threading.active_count() > 1:
+    time.sleep(0.01)
+if not is_node_kept:
+    del node
+    gc.collect()
+if child := os.fork():
+    sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+os.closerange(3, 1024)
+files = [os.open(os.devnull, os.O_RDONLY) for _ in range(30)]
+with join() as node:
+    node.ready()
+    gc.collect()
+    print(all(os.path.samestat(os.fstat(file), os.stat(os.devnull)) for file in files))
+"""
+
 # Threads are not patched, so the greenlets share everything that is thread-local.
 GREENLETS = """
 from gevent import monkey
@@ -127,6 +148,11 @@ def test_cancelled_queries_hold_nothing(python: Callable[..., Program]) -> None:
 
 def test_forked_process_has_its_own_descriptors(python: Callable[..., Program]) -> None:
     assert python(FORK).communicate(timeout=60) == ("0\n", "")
+
+
+@pytest.mark.parametrize("is_node_kept", [False, True])
+def test_daemon_keeps_its_files(python: Callable[..., Program], *, is_node_kept: bool) -> None:
+    assert python(f"{is_node_kept = }" + DAEMON).communicate(timeout=60) == ("True\n", "")
 
 
 def test_greenlets_do_not_take_each_others_wakeups(python: Callable[..., Program]) -> None:
