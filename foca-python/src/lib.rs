@@ -32,7 +32,7 @@ create_exception!(
     foca_cluster,
     UnansweredError,
     PyException,
-    "A query failed. The message gives the reason."
+    "A query got an error or no response, but may have been handled. The message says why."
 );
 
 #[pymodule]

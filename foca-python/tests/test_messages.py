@@ -4,6 +4,7 @@ import asyncio
 import os
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import foca_cluster
 import pytest
@@ -106,3 +107,56 @@ def test_queries_in_threads() -> None:
         node.send_event("late")
     with pytest.raises(EndedError):
         node.set_tags({})
+
+
+@pytest.mark.parametrize(
+    ("cause", "error", "words"),
+    [
+        ("responder leaves", UnansweredError, "departed before it responded"),
+        ("caller leaves", EndedError, "may have been"),
+        ("timeout", TimeoutError, "may have been handled"),
+        ("handler drops it", UnansweredError, "handler dropped it"),
+    ],
+)
+def test_delivered_query_is_not_reported_as_unhandled(
+    cause: str, error: type[Exception], words: str
+) -> None:
+    with (
+        ThreadPoolExecutor(1) as pool,
+        blocking.join(ANY, profile="local", tags={}) as responder,
+        blocking.join(ANY, seeds=[responder.addr], profile="local", tags={}) as caller,
+    ):
+        caller.wait_for_members(2, timeout=20)
+        queries = responder.queries(timeout=20)
+        timeout = 3 if cause == "timeout" else 30
+        call = pool.submit(caller.query, responder.addr, "migrate", timeout=timeout)
+        query = next(queries)
+        assert query is not None
+        if cause == "responder leaves":
+            responder.leave()
+        elif cause == "caller leaves":
+            caller.leave()
+        elif cause == "handler drops it":
+            del query, queries
+        with pytest.raises(error, match=words):
+            call.result()
+
+
+def test_busy_member_may_have_handled_the_query() -> None:
+    async def main() -> set[str]:
+        async with (
+            foca_cluster.join(ANY, profile="local", tags={}) as responder,
+            foca_cluster.join(ANY, seeds=[responder.addr], profile="local", tags={}) as caller,
+        ):
+            await caller.wait_for_members(2, timeout=20)
+            queries = responder.queries()
+            # These take all places, so the next query waits until its timeout.
+            slow = [caller.query(responder.addr, "slow", timeout=60) for _ in range(64)]
+            calls = asyncio.gather(*slow, return_exceptions=True)
+            held = [await asyncio.wait_for(anext(queries), 20) for _ in range(32)]
+            with pytest.raises(TimeoutError, match=r"busy.*may have been handled"):
+                await caller.query(responder.addr, "migrate", timeout=2)
+        await calls
+        return {query.name for query in held}
+
+    assert asyncio.run(main()) == {"slow"}

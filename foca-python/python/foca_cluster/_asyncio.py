@@ -203,8 +203,8 @@ class Node(RunningNode):
     def queries(self) -> AsyncIterator[_native.Query]:
         """Return an iterator over the queries received from now on, each delivered once.
 
-        Call ``respond`` or ``fail`` on each, or its sender times out. Without a listener, queries
-        fail immediately.
+        Call ``respond`` or ``fail`` on each. Otherwise it fails when it is garbage collected, or
+        times out. Without a listener, queries fail immediately.
         """
         return _SourceIterator(self, self._native.queries(), list)
 
@@ -213,15 +213,18 @@ class Node(RunningNode):
     ) -> bytes:
         """Send a query to a member, or to an address, and return the response.
 
-        Delivery is at most once. The name and payload together are limited to 1,024 bytes, and so
-        is the response. Names that start with ``_`` are reserved, and bypass the limit per member.
+        The name and payload together are limited to 1,024 bytes, and so is the response. Names
+        that start with ``_`` are reserved, and bypass the limit per member.
+
+        Delivery is at most once. After a cancellation or any error below but ``ValueError``, the
+        member may have handled the query or still do so. Repeat only queries that are idempotent.
 
         Raises:
-            TimeoutError: if the member is busy or does not respond for ``timeout`` seconds. It may
-                have handled the query.
-            UnansweredError: if the member has failed, is not active, or does not handle the query.
-                One that has failed meanwhile may have handled it.
-            ValueError: if the query is too long.
+            TimeoutError: if the member is busy or does not respond for ``timeout`` seconds.
+            UnansweredError: if the member is not active, departs before it responds, or has no
+                handler; if the handler fails or drops the query; or if too many are outstanding.
+            EndedError: if this node stops before the response arrives.
+            ValueError: if the query is too long or an argument is invalid. Nothing is sent.
 
         """
         return await next_value(self._native.query(addr_of(member), name, payload, timeout))

@@ -12,7 +12,7 @@ class EndedError(Exception):
     """The node has stopped, or belongs to another process. The message gives the reason."""
 
 class UnansweredError(Exception):
-    """A query failed. The message gives the reason."""
+    """A query got an error or no response, but may have been handled. The message says why."""
 
 @type_check_only
 class Options(TypedDict):
