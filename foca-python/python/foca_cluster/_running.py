@@ -304,6 +304,10 @@ class RunningNode:
 
         Each of them receives it once from ``events``. Members that join later do not.
 
+        A burst can wait in this process for seconds. Leaving flushes it, but a process that is
+        killed loses the waiting events. So does one that SIGTERM stops without a handler, as is
+        Python's default, or that ignores SIGTERM until it is killed.
+
         Raises:
             ValueError: if the event exceeds about 1,000 bytes.
             RuntimeError: if 64 events of this node are waiting, or four in a busy cluster.
