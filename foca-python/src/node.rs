@@ -186,6 +186,12 @@ impl Node {
         Ok(self.view()?.iter().map(raw_member).collect())
     }
 
+    /// Whether the tags of an active member may still arrive.
+    #[getter]
+    fn has_pending(&self) -> PyResult<bool> {
+        Ok(self.view()?.iter().any(|member| member.is_pending()))
+    }
+
     /// Returns the retained departed members, sorted by address.
     fn gone(&self) -> PyResult<Vec<RawMember>> {
         Ok(self.view()?.gone().map(raw_member).collect())

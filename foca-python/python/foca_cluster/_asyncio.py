@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import deque
 from collections.abc import AsyncIterator
 from contextlib import suppress
@@ -15,7 +16,7 @@ from ._messages import Event, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
-    MEASUREMENT_POLL,
+    POLL_INTERVAL,
     Candidate,
     Plaintext,
     Profile,
@@ -74,7 +75,7 @@ def join(
         seeds: members to join through, as ``"HOST"`` or ``"HOST:PORT"``. One reachable seed is
             enough. Seeds are retried until they are members, and host names are resolved on each
             attempt, so nodes can start in any order. The list may include this node. A ``.local``
-            name works where the system resolves mDNS.
+            name works where the system resolves mDNS. A Kubernetes service must be headless.
         folder: a directory for discovery on a single host, instead of ``seeds``. Each running node
             keeps a file there. Both are created whenever they are missing, and the directory must
             not be writable by other users.
@@ -245,7 +246,7 @@ class Node(RunningNode):
         """
         listed = checked_members(members)
         while (ordered := self._sorted_if_measured(listed)) is None:  # noqa: ASYNC110
-            await asyncio.sleep(MEASUREMENT_POLL)
+            await asyncio.sleep(POLL_INTERVAL)
         return ordered
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
@@ -300,17 +301,24 @@ class Node(RunningNode):
     ) -> tuple[Member, ...]:
         """Wait until ``count`` members are active, including this node, and return all of them.
 
+        It then waits up to one more second, within the timeout, for tags that have not arrived,
+        and returns with or without them.
+
         Raises:
-            TimeoutError: after ``timeout`` seconds.
+            TimeoutError: if too few members are active for ``timeout`` seconds.
             EndedError: if the node stops first.
 
         """
-        if members := self._members_if_at_least(count):
-            return members
-        try:
-            return await asyncio.wait_for(self._until_members(count), timeout)
-        except asyncio.TimeoutError:
-            raise self._members_timeout_error(count, timeout) from None
+        deadline = None if timeout is None else time.monotonic() + timeout
+        if not (members := self._members_if_at_least(count)):
+            try:
+                members = await asyncio.wait_for(self._until_members(count), timeout)
+            except asyncio.TimeoutError:
+                raise self._members_timeout_error(count, timeout) from None
+        for delay in self._delays_for_tags(deadline):
+            await asyncio.sleep(delay)
+        # A member may have departed meanwhile.
+        return self._members_if_at_least(count) or members
 
     async def _until_members(self, count: int) -> tuple[Member, ...]:
         listener = self._native.listen()

@@ -20,7 +20,10 @@ class Member:
     """Distinguishes successive processes at one address. It increases with each restart."""
 
     state: State = "alive"
-    """``"alive"`` or ``"suspect"`` for an active member, ``"down"`` or ``"left"`` otherwise."""
+    """``"alive"`` or ``"suspect"`` for an active member, ``"down"`` or ``"left"`` otherwise.
+
+    Treat both active states alike, because a healthy member can be suspected briefly.
+    """
 
     is_me: bool = False
     """Whether this is the local node."""

@@ -12,6 +12,7 @@ import weakref
 from collections.abc import Mapping
 from contextlib import suppress
 from math import inf
+from time import monotonic
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from . import _native
@@ -21,15 +22,18 @@ from ._ring import Ring
 from ._waiting import wait, wait_until_readable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
     from multiprocessing.util import Finalize
     from os import PathLike
 
 LEAVE_TIMEOUT = 3.0
 """Default timeout of a graceful leave, in seconds."""
 
-MEASUREMENT_POLL = 0.02
-"""Seconds between the checks of a ``nearest`` that waits for a first measurement."""
+POLL_INTERVAL = 0.02
+"""Seconds between checks during the short waits for a first measurement and for tags."""
+
+TAGS_TIMEOUT = 1.0
+"""Seconds for which ``wait_for_members`` waits for tags, because a member may have none."""
 
 LEFT_MESSAGE = "this member has left the cluster"
 
@@ -340,6 +344,12 @@ class RunningNode:
         members = self.members
         has_self = any(member.is_me for member in members)
         return members if has_self and len(members) >= count else ()
+
+    def _delays_for_tags(self, deadline: float | None) -> Iterator[float]:
+        """Yield seconds to sleep while tags are pending, until ``deadline`` at the latest."""
+        deadline = min(monotonic() + TAGS_TIMEOUT, inf if deadline is None else deadline)
+        while self._native.has_pending and (remaining := deadline - monotonic()) > 0:
+            yield min(remaining, POLL_INTERVAL)
 
     def _members_if_ready(self, timeout: float | None) -> tuple[Member, ...]:
         """Return the members if the node is ready, or raise ``TimeoutError``."""

@@ -18,7 +18,7 @@ from ._messages import Event, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
-    MEASUREMENT_POLL,
+    POLL_INTERVAL,
     Candidate,
     Plaintext,
     Profile,
@@ -188,7 +188,7 @@ class Node(RunningNode):
         """
         listed = checked_members(members)
         while (ordered := self._sorted_if_measured(listed)) is None:
-            time.sleep(MEASUREMENT_POLL)
+            time.sleep(POLL_INTERVAL)
         return ordered
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
@@ -222,8 +222,11 @@ class Node(RunningNode):
     def wait_for_members(self, count: int, timeout: float | None = None) -> tuple[Member, ...]:
         """Wait until ``count`` members are active, including this node, and return all of them.
 
+        It then waits up to one more second, within the timeout, for tags that have not arrived,
+        and returns with or without them.
+
         Raises:
-            TimeoutError: after ``timeout`` seconds.
+            TimeoutError: if too few members are active for ``timeout`` seconds.
             EndedError: if the node stops first.
 
         """
@@ -236,7 +239,10 @@ class Node(RunningNode):
                 raise self._members_timeout_error(count, timeout)
             if not raw:
                 raise _native.EndedError(LEFT_MESSAGE)
-        return members
+        for delay in self._delays_for_tags(deadline):
+            time.sleep(delay)
+        # A member may have departed meanwhile.
+        return self._members_if_at_least(count) or members
 
 
 class Election(BaseElection):
