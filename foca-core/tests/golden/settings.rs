@@ -3,15 +3,16 @@
 use foca_core::Config;
 use serde_json::Value;
 
-const LATEST: &str = include_str!("settings/f4034b84.json");
+const LATEST: &str = include_str!("settings/585a2ea1.json");
 
-const RELEASES: [&str; 7] = [
+const RELEASES: [&str; 8] = [
     include_str!("settings/52e86ea.json"),
     include_str!("settings/4434260.json"),
     include_str!("settings/e907e2d.json"),
     include_str!("settings/10fdcd36.json"),
     include_str!("settings/4d38bf09.json"),
     include_str!("settings/150e3f15.json"),
+    include_str!("settings/f4034b84.json"),
     LATEST,
 ];
 
