@@ -22,6 +22,9 @@ const STATE_FILE_BYTES_MAX: u64 = 32 * 1_024 * 1_024;
 /// The top-level JSON keys that every version of the agent writes to the state file.
 const KEYS: [&str; 3] = ["members", "down", "tags"];
 
+/// The top-level JSON keys that only some versions write, or only if they have a value.
+const OPTIONAL_KEYS: [&str; 3] = ["active", "outages", "owner"];
+
 const WRONG_PATH: &str = "give --state a path of its own, or delete the file";
 
 /// The action to take if the state file is damaged.
@@ -127,7 +130,7 @@ fn parse(bytes: &[u8]) -> Contents {
     };
     // A complete file may have further keys, because a later version can add some.
     let is_complete = KEYS.iter().all(|key| object.contains_key(*key));
-    let is_unknown = |key: &&String| !KEYS.contains(&key.as_str()) && *key != "owner";
+    let is_unknown = |key: &&String| !KEYS.iter().chain(&OPTIONAL_KEYS).any(|known| known == key);
     if !is_complete && let Some(key) = object.keys().find(is_unknown) {
         return Contents::Foreign(format!("it has the key {key:?}"));
     }
@@ -180,6 +183,7 @@ mod tests {
             r#"{"important":[1]}"#,
             r#"{"tags":{"a":"b"},"image":"x"}"#,
             r#"{"members":[{"addr":"127.0.0.1:1"}]}"#,
+            r#"{"active":true}"#,
             "[]",
             "null",
         ] {
@@ -202,6 +206,26 @@ mod tests {
         }
         let contents = parse(br#"{"members":["?"],"down":[],"tags":{"drain":"x"}}"#);
         assert!(matches!(contents, Contents::Damaged { tags, .. } if tags["drain"] == "x"));
+    }
+
+    #[test]
+    fn any_keys_may_be_removed_from_a_state_file() {
+        let full = json!({
+            "members": ["10.0.0.1:1"],
+            "down": [],
+            "active": [{"addr": "10.0.0.1:1", "generation": 1, "tags": {"name": "a"}}],
+            "outages": [{"first_start": 2, "peers": [["10.0.0.1:1", 1]]}],
+            "tags": {"drain": "x"},
+            "owner": {"cluster": null, "name": "b"},
+        });
+        let full = full.as_object().unwrap();
+        for removed in 0..1 << full.len() {
+            let kept = full.clone().into_iter().enumerate();
+            let kept = kept.filter(|(index, _)| removed & (1 << index) == 0);
+            let text = Value::from_iter(kept.map(|(_, entry)| entry)).to_string();
+            let contents = parse(text.as_bytes());
+            assert!(matches!(contents, Contents::Valid(_)), "{text}");
+        }
     }
 
     #[test]
