@@ -17,7 +17,8 @@ const REJOIN_TIME: Duration = Duration::from_secs(10);
 
 /// The peers of one outage. The node may restart again before they are all accounted for.
 pub(crate) struct Expected<I> {
-    /// The generation of this node's first process after the outage.
+    /// The generation of this node's first process after the outage, or 0 if the clock has been set
+    /// back since.
     pub(crate) first_start: u64,
     /// The processes that were active before the outage.
     pub(crate) saved: Vec<I>,
@@ -33,13 +34,17 @@ impl<I: Identity> Expected<I> {
     pub(crate) fn new(
         now: Instant,
         own: &I,
-        first_start: u64,
+        mut first_start: u64,
         saved: Vec<I>,
         mut members: Vec<Arc<MemberView<I>>>,
     ) -> Self {
         // An unnamed member that returns at another address could not be recognised.
         members.retain(|member| !member.name().is_empty());
-        let waited = Duration::from_millis(own.generation().saturating_sub(first_start));
+        // After the clock is set back, processes that started after the outage would seem earlier.
+        if own.generation() < first_start {
+            first_start = 0;
+        }
+        let waited = Duration::from_millis(own.generation() - first_start);
         // If this node was stopped at the deadline, its peers may have been stopped too.
         let remaining = RETURN_TIMEOUT.checked_sub(waited).unwrap_or(RETURN_TIMEOUT);
         let newest = saved.iter().map(Identity::generation).max();

@@ -436,6 +436,25 @@ fn restarts_neither_hide_nor_delay_nor_end_a_real_alarm() {
 }
 
 #[test]
+fn alarm_outlasts_the_correction_of_a_clock_that_was_ahead() {
+    let net = Net::new();
+    let mut first = start_named(&net, 0, AFTER + 600_000, "db0");
+    let saved = NodeId::new(Net::addr(2), BEFORE);
+    first.handle.expect_members([(saved, [("name", "db2")])]);
+    net.run(&mut [&mut first], 70 * SECOND);
+    assert_eq!(missing(&first), ["db2"]);
+
+    // By the wrong clock, the node's next process and this peer both started during the outage.
+    let mut peer = start_named(&net, 1, AFTER + 70_000, "db1");
+    for restart in [200, 700] {
+        first = restart_with_state(&net, first, 0, restart);
+        net.run(&mut [&mut first, &mut peer], 20 * SECOND);
+        assert_eq!(first.handle.view().len(), 2);
+        assert_eq!(down(&first), ["db2"], "after {restart} s");
+    }
+}
+
+#[test]
 fn node_that_restarts_around_the_deadline_gives_its_peers_time() {
     for (restart, wait) in [(59, 10), (3_600, 60)] {
         let net = Net::new();
