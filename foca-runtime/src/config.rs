@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use foca_codec::Plaintext;
@@ -68,6 +68,8 @@ pub(crate) struct CommonConfig<I: Identity, C> {
     pub(crate) resolver: Resolver,
     /// Set by [`Addresses`](crate::Addresses), whose nodes run on this host's network.
     pub(crate) address_probe: Option<AddressProbe<I>>,
+    /// The addresses of this host, if [`Addresses`](crate::Addresses) has chosen a loopback one.
+    pub(crate) host_ips: Option<Vec<IpAddr>>,
     /// The route hints that are not configured seeds, although they may be in `seeds` too.
     pub(crate) saved_seeds: Vec<SocketAddr>,
     pub(crate) seed_period: Duration,
@@ -95,6 +97,7 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
             addr_of: None,
             resolver: Resolver::default(),
             address_probe: None,
+            host_ips: None,
             saved_seeds: Vec::new(),
             seed_period: SEED_PERIOD_DEFAULT,
             join_timeout: JOIN_TIMEOUT_DEFAULT,
@@ -380,8 +383,9 @@ impl<I: Addressable, C> CommonConfig<I, C> {
         schedule.saved = self.seeds.iter().filter(is_saved).map(normalize).collect();
         schedule.has_configured_addr = self.seeds.iter().any(|seed| !is_saved(&seed));
         let mut announcer = Announcer::new(schedule, self.addr_of, progress.expects_peers());
-        for seed in &self.seeds {
-            announcer.loopback.check(now, &self.identity, seed);
+        if let Some(ips) = self.host_ips.take() {
+            let seeds = self.seeds.iter();
+            announcer.loopback.check(now, &self.identity, ips, seeds);
         }
         Join::new(announcer, progress)
     }

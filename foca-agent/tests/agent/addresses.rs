@@ -5,10 +5,12 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use foca_runtime_tokio::io::Instant;
 use foca_runtime_tokio::protocol::{Member, Node};
-use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
+use tokio::{runtime, task, time};
 
 use crate::harness::{
     Agent, KillOnDrop, Lines, TIMEOUT, command, directory, has_tool, is_in_namespace, launcher,
@@ -545,28 +547,49 @@ fn loopback_member_is_warned_only_about_other_hosts() {
         assert_eq!(log.contains("loopback address"), is_warned, "{line}: {log}");
     }
 
-    let id = |addr_text| NodeId::starting_now(addr(addr_text));
-    let start = |seeds: &[&str]| {
-        let config = NodeConfig::new(id("127.0.0.1:7000"), PostcardCodec);
-        let config = config.seed_names(seeds.iter().copied());
-        Node::new(config, Instant::ZERO).expect("a valid configuration")
-    };
     let path = directory.join("log");
     let file = fs::File::create(&path).expect("a file");
     tracing_subscriber::fmt().with_writer(file).init();
     let log = || fs::read_to_string(&path).expect("the log");
-    let mut node = start(&[]);
-    for (peer, warnings) in [("10.1.0.1:7946", 0), ("10.1.0.2:7946", 1)] {
-        node.merge(Instant::ZERO, [Member::alive(id(peer))]);
-        while node.poll_event().is_some() {}
+    let id = |addr_text| NodeId::starting_now(addr(addr_text));
+    let config = |own| NodeConfig::new(id(own), PostcardCodec);
+
+    // Only the driver may list the interfaces, because a node does no I/O.
+    let seeded = config("127.0.0.1:7000").seeds([addr("10.1.0.2:7946")]);
+    let mut node = Node::new(seeded, Instant::ZERO).expect("a valid configuration");
+    node.handle_timeout(Instant::ZERO);
+    assert_eq!(log(), "");
+
+    let mut builder = runtime::Builder::new_current_thread();
+    let runtime = builder.enable_all().start_paused(true).build();
+    let runtime = runtime.expect("a runtime");
+    let _guard = runtime.enter();
+    let socket = |own| bind(addr(own)).expect("a free port");
+    let advance = |seconds| runtime.block_on(time::sleep(Duration::from_secs(seconds)));
+    let (node, _) = spawn(socket("127.0.0.1:7000"), config("127.0.0.1:7000")).expect("a node");
+    advance(1);
+    // The host gets an address after the node has started.
+    run("ip addr add 10.1.0.3/24 dev lan");
+    for (peer, warnings) in [
+        ("10.1.0.1:7946", 0),
+        ("10.1.0.3:7946", 0),
+        ("10.1.0.2:7946", 1),
+    ] {
+        node.merge([Member::alive(id(peer))]).expect("it runs");
+        advance(1);
         assert_eq!(log().matches("loopback address").count(), warnings);
     }
+    node.stop();
 
-    let mut node = start(&["far:7946"]);
-    node.handle_lookup(Instant::ZERO, "far:7946", Ok(vec![addr("10.1.0.2:7946")]));
-    for second in 0..50 {
-        node.handle_timeout(Instant::from_micros(second * 1_000_000));
-    }
+    let named = config("127.0.0.1:7001").seed_names(["far:7946"]);
+    let named = named.resolver(|_| Ok(vec![addr("10.1.0.2:7946")]));
+    let _node = spawn(socket("127.0.0.1:7001"), named).expect("a node");
+    // The lookup runs on a thread, so the paused clock must not advance meanwhile.
+    wait_until(TIMEOUT, "the warning about the seed", || {
+        runtime.block_on(task::yield_now());
+        (log().matches(WARNING).count() == 2).then_some(())
+    });
+    advance(50);
     assert_eq!(log().matches(WARNING).count(), 2, "{}", log());
     assert!(!log().contains("all is well"), "{}", log());
 }

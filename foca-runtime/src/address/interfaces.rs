@@ -182,6 +182,12 @@ pub(super) fn list() -> Result<Vec<InterfaceAddr>, AddressError> {
     Ok(addrs.collect())
 }
 
+/// Returns all addresses of this host, or none if they cannot be listed.
+pub(crate) fn host_ips() -> Vec<IpAddr> {
+    let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+    interfaces.iter().map(Interface::ip).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,7 @@
 //! The bind, advertised and seed addresses of a node, with defaults and detection.
 
 pub(crate) mod error;
-mod interfaces;
+pub(crate) mod interfaces;
 mod parse;
 mod route;
 
@@ -322,6 +322,9 @@ impl Addresses {
                 moved: moved.map(|addr| NodeId::new(addr, id.generation())),
             }
         };
+        if addr.ip().to_canonical().is_loopback() {
+            config.common.host_ips = Some(interfaces::host_ips());
+        }
         if !addr.ip().is_loopback() {
             config.common.address_probe = Some(Arc::new(probe));
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Reject, RoundTrip, Unsent};
 
+use crate::address::interfaces::host_ips;
 use crate::config::{stall_min, stall_threshold};
 use crate::driver::shared::{Guard, LockedState, Shared};
 use crate::driver::watchdog::stall_timeout;
@@ -165,6 +166,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             true => Some(now),
             false => state.engine.poll_timeout(),
         };
+        let needs_host_ips = state.engine.node.poll_host_ips();
         let is_notified = state.engine.node.leaving.stage() == Stage::Notified;
         self.stall_timeout = stall_timeout(state.engine.node.config());
         self.stall_min = stall_min(state.engine.node.config());
@@ -184,6 +186,10 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             let (mut state, now) = shared.lock_at(self.io.now());
             state.engine.node.handle_address_report(now, report);
             work = work.max(Work::Done);
+        }
+        if needs_host_ips {
+            let ips = host_ips();
+            shared.lock().engine.node.handle_host_ips(now, ips);
         }
         work = work.max(self.receive_icmp_errors(cx));
         Ok(work.max(self.poll_deadlines(cx, due, work == Work::Nothing)))

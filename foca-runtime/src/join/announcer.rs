@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Instant, Status};
 
-use crate::join::loopback::{LoopbackCheck, is_cut_off, is_loopback};
+use crate::join::loopback::{LoopbackCheck, is_loopback};
 use crate::join::progress::Cause;
 use crate::join::readiness::list_seeds;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
@@ -221,7 +221,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             } else if !self.is_active(foca, self.schedule.resolve(&seed))
                 && !self.is_self(foca, &seed)
             {
-                self.loopback.check(now, foca.identity(), &seed);
+                self.loopback.on_contact(now, foca.identity(), &seed);
                 // If the send queue is full, the next round retries.
                 let _ = foca.announce(now, &seed);
             }
@@ -292,13 +292,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
     pub(crate) fn cause(&self, foca: &Foca<I, C, B>, seed: &str) -> Option<Cause> {
         let own = foca.identity().addr();
         let is_looped = |addr: &I::Addr| addr != own && self.schedule.resolve(addr) == own;
+        let is_cut_off = |addr| self.loopback.is_cut_off(foca.identity(), addr);
         let is_seed = |addr: &&I::Addr| addr.to_endpoint().to_string() == seed;
         let named = self.schedule.names().find(|(name, _)| *name == seed);
         let addr = self.schedule.addrs().find(is_seed).map(slice::from_ref);
         match named.map(|(_, addrs)| addrs).or(addr) {
             Some([]) => Some(Cause::Unresolved),
             Some(addrs) if addrs.iter().all(is_looped) => Some(Cause::Looped),
-            Some(addrs) if addrs.iter().all(|addr| is_cut_off(foca.identity(), addr)) => None,
+            Some(addrs) if addrs.iter().all(is_cut_off) => None,
             Some(_) | None => Some(Cause::Unknown),
         }
     }

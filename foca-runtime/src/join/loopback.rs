@@ -1,9 +1,8 @@
 //! The warning about a loopback address in a cluster of several hosts.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use foca_core::Instant;
-use if_addrs::{Interface, get_if_addrs};
 
 use crate::log_throttle::LogThrottle;
 use crate::{Address as _, Addressable};
@@ -11,13 +10,31 @@ use crate::{Address as _, Addressable};
 #[derive(Default)]
 pub(crate) struct LoopbackCheck {
     log: LogThrottle,
+    /// Whether the driver should list the addresses of this host.
+    pub(crate) is_due: bool,
+    /// The addresses of this host, if they have been listed.
+    host_ips: Option<Vec<IpAddr>>,
 }
 
 impl LoopbackCheck {
-    /// Warns if the node's loopback address cuts it off from the seed or peer at `addr`.
-    pub(crate) fn check<I: Addressable>(&mut self, now: Instant, own: &I, addr: &I::Addr) {
+    /// Requests a check if the seed or peer at `addr` may be on another host.
+    pub(crate) fn on_contact<I: Addressable>(&mut self, now: Instant, own: &I, addr: &I::Addr) {
         // Listing the interfaces takes system calls, so skip it while the log is throttled.
-        if now >= self.log.window_end() && is_cut_off(own, addr) && self.log.admit(now) {
+        self.is_due |= now >= self.log.window_end() && beyond_loopback(own, addr).is_some();
+    }
+
+    /// Warns if the node's loopback address cuts it off from a seed or peer at one of `addrs`.
+    pub(crate) fn check<'a, I: Addressable<Addr: 'a>>(
+        &mut self,
+        now: Instant,
+        own: &I,
+        host_ips: Vec<IpAddr>,
+        mut addrs: impl Iterator<Item = &'a I::Addr>,
+    ) {
+        self.host_ips = Some(host_ips);
+        if let Some(addr) = addrs.find(|addr| self.is_cut_off(own, addr))
+            && self.log.admit(now)
+        {
             tracing::warn!(
                 "a member on the loopback address {} cannot reach other hosts, such as {}: bind and \
                  advertise an address that they can reach, or bind a wildcard such as 0.0.0.0",
@@ -26,17 +43,18 @@ impl LoopbackCheck {
             );
         }
     }
+
+    /// Returns whether `own` is a loopback address, and `addr` is known to be on another host.
+    pub(crate) fn is_cut_off<I: Addressable>(&self, own: &I, addr: &I::Addr) -> bool {
+        let is_remote = |ip| self.host_ips.as_ref().is_some_and(|ips| !ips.contains(&ip));
+        beyond_loopback(own, addr).is_some_and(is_remote)
+    }
 }
 
-/// Returns whether `own` is a loopback address, and `addr` is on another host.
-pub(crate) fn is_cut_off<I: Addressable>(own: &I, addr: &I::Addr) -> bool {
-    own.addr().to_socket_addr().is_some_and(is_loopback)
-        && addr.to_socket_addr().is_some_and(is_remote)
-}
-
-fn is_remote(addr: SocketAddr) -> bool {
-    let has_addr = |interface: &Interface| interface.ip() == addr.ip().to_canonical();
-    !is_loopback(addr) && !get_if_addrs().is_ok_and(|all| all.iter().any(has_addr))
+/// Returns the IP address of `addr`, if `own` is a loopback address and `addr` is not.
+fn beyond_loopback<I: Addressable>(own: &I, addr: &I::Addr) -> Option<IpAddr> {
+    let (own, addr) = (own.addr().to_socket_addr()?, addr.to_socket_addr()?);
+    (is_loopback(own) && !is_loopback(addr)).then(|| addr.ip().to_canonical())
 }
 
 pub(crate) fn is_loopback(addr: SocketAddr) -> bool {

@@ -58,7 +58,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
     pub(crate) fn on_event(&mut self, now: Instant, foca: &Foca<I, C, B>, event: &Event<I>) {
         let announcer = &mut self.announcer;
         if let Event::MemberUp(id) = event {
-            announcer.loopback.check(now, foca.identity(), id.addr());
+            announcer
+                .loopback
+                .on_contact(now, foca.identity(), id.addr());
         } else if let Event::MemberLeft(id) | Event::MemberDown(id) = event {
             announcer
                 .schedule

@@ -1,7 +1,7 @@
 //! The [`Node`] methods for seeds, the advertised address and readiness.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use foca_core::{AnnounceError, Broadcasts, Codec, Instant, Status};
 
@@ -98,6 +98,19 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
                 .address_watch
                 .on_checked(former, report.is_assigned);
         }
+    }
+
+    /// Returns whether [`handle_host_ips`](Self::handle_host_ips) is due, once.
+    pub(crate) fn poll_host_ips(&mut self) -> bool {
+        std::mem::take(&mut self.joining.announcer.loopback.is_due)
+    }
+
+    /// Warns if this node is on loopback, and a seed or peer has none of this host's addresses.
+    pub(crate) fn handle_host_ips(&mut self, now: Instant, ips: Vec<IpAddr>) {
+        let (announcer, own) = (&mut self.joining.announcer, self.foca.identity());
+        let peers = self.foca.members().map(|member| member.id.addr());
+        let addrs = announcer.schedule.iter().chain(peers);
+        announcer.loopback.check(now, own, ips, addrs);
     }
 
     fn may_move(&self) -> bool {
