@@ -1,79 +1,112 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A single-threaded member on a blocking UDP socket, without an async runtime.
+//! A member on a blocking UDP socket: membership only, without threads or an async runtime.
 //!
-//! Start two, passing the first one's address to the second:
+//! It forms a cluster with agents, or with copies of itself. Start them in any order, and press
+//! Ctrl-C to leave gracefully:
 //!
 //! ```text
-//! cargo run -p foca-core --example blocking_udp -- 127.0.0.1:9000
 //! cargo run -p foca-core --example blocking_udp -- 127.0.0.1:9001 127.0.0.1:9000
+//! foca-agent run 127.0.0.1:9000
+//! ```
+//!
+//! To use it as the `main.rs` of a project next to a clone named `foca`:
+//!
+//! ```toml
+//! [dependencies]
+//! foca-codec = { path = "../foca/foca-codec", features = ["postcard"] }
+//! foca-core = { path = "../foca/foca-core" }
+//! rand = "0.10"
+//! serde = { version = "1", features = ["derive"] }
+//! signal-hook = "0.4"
 //! ```
 
 use std::error::Error;
-use std::hash::{BuildHasher, RandomState};
-use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
-use std::time::{Duration, Instant as Clock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, UNIX_EPOCH};
 
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Instant, NoBroadcasts, Setup};
 
+// Defines `NodeId`, the identity of agents: an address and a generation.
+foca_codec::node_id!();
+
+const SEED_RETRY: Duration = Duration::from_secs(1);
+
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut args = std::env::args().skip(1);
-    let bind: SocketAddr = args
-        .next()
-        .ok_or("usage: blocking_udp BIND_ADDR [SEED_ADDR]")?
-        .parse()?;
-    let seed: Option<SocketAddr> = args.next().map(|addr| addr.parse()).transpose()?;
+    let (addr, seeds) = arguments()?;
+    let socket = UdpSocket::bind(addr)?;
+    let interrupted = Arc::new(AtomicBool::new(false));
+    signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::clone(&interrupted))?;
 
-    let socket = UdpSocket::bind(bind)?;
-    let started = Clock::now();
+    // `Instant` counts microseconds on any monotonic clock.
+    let started = std::time::Instant::now();
     let now = || Instant::from_micros(started.elapsed().as_micros() as u64);
+    // Each restart needs a greater generation.
+    let generation = UNIX_EPOCH.elapsed()?.as_millis() as u64;
+    let setup = Setup {
+        identity: NodeId::new(socket.local_addr()?, generation),
+        config: Config::lan(),
+        codec: PostcardCodec,
+        broadcasts: NoBroadcasts,
+        // For agents with `--cluster NAME`, use `CheckedEnvelope::new(ClusterTag::from_name(NAME))`.
+        envelope: Box::new(CheckedEnvelope::default()),
+        seed: rand::random(),
+    };
+    let mut foca = Foca::new(setup, now())?;
 
-    let mut foca = Foca::new(
-        Setup {
-            identity: socket.local_addr()?,
-            config: Config::lan(),
-            codec: PostcardCodec,
-            broadcasts: NoBroadcasts,
-            envelope: Box::new(CheckedEnvelope::default()),
-            // The seed must be unpredictable. `RandomState` is seeded by the system.
-            seed: RandomState::new().hash_one(bind),
-        },
-        now(),
-    )?;
-    if let Some(seed) = seed {
-        foca.announce(now(), &seed)?;
-    }
-
+    let mut retry_at = now();
     let mut buffer = [0; 65_536];
     loop {
-        // Output: send datagrams, drain events, then wait until the next deadline at most.
+        if interrupted.swap(false, Ordering::Relaxed) {
+            foca.leave(now()); // Keep running until `Event::Left`.
+        }
+        // The core does not retry seeds, and a seed may start later.
+        if retry_at <= now() {
+            retry_at = now() + SEED_RETRY;
+            for seed in &seeds {
+                if foca.member(seed).is_none_or(|it| !it.state.is_active()) {
+                    let _ = foca.announce(now(), seed); // Fails for our own address.
+                }
+            }
+        }
+        foca.handle_timeout(now()); // Does nothing before the deadline.
+
         while let Some(transmit) = foca.poll_transmit(now(), &mut buffer) {
-            let (to, len) = (*transmit.to, transmit.len);
             // A send error counts as a lost datagram, which the protocol tolerates.
-            let _ = socket.send_to(&buffer[..len], to);
+            let _ = socket.send_to(&buffer[..transmit.len], transmit.to);
         }
         while let Some(event) = foca.poll_event() {
             println!("{event:?}");
-            if event == Event::Defunct {
-                return Err("this node was declared down and cannot return by itself".into());
+            if event == Event::Left {
+                return Ok(());
+            } else if event == Event::Defunct {
+                return Err("this member was declared down and cannot return".into());
             }
         }
-        let sleep = foca.poll_timeout().map(|at| at.duration_since(now()));
-        // A read timeout of zero is an error.
-        socket.set_read_timeout(sleep.map(|sleep| sleep.max(Duration::from_millis(1))))?;
 
-        // Input: handle a datagram if one arrives, and the timeout otherwise.
-        match socket.recv_from(&mut buffer) {
-            Ok((len, from)) => {
-                if let Err(reject) = foca.handle_datagram(now(), &buffer[..len]) {
-                    println!("rejected datagram from {from}: {reject}");
-                }
-            }
-            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
-                foca.handle_timeout(now());
-            }
-            Err(error) => println!("receive failed: {error}"),
+        let due = foca.poll_timeout().unwrap_or(retry_at).min(retry_at);
+        // A read timeout of zero is an error.
+        let wait = due.duration_since(now()).max(Duration::from_millis(1));
+        socket.set_read_timeout(Some(wait))?;
+        // An error is the timeout, a signal, or on Windows a peer's closed port.
+        if let Ok((len, from)) = socket.recv_from(&mut buffer)
+            && let Err(reject) = foca.handle_datagram(now(), &buffer[..len])
+        {
+            eprintln!("rejected a datagram from {from}: {reject}");
         }
     }
+}
+
+/// Returns this member's address, and its seeds.
+fn arguments() -> Result<(SocketAddr, Vec<SocketAddr>), &'static str> {
+    const USAGE: &str = "usage: blocking_udp IP:PORT [SEED_IP:PORT]...";
+    let args = std::env::args().skip(1);
+    let mut addrs = args.map(|arg| arg.parse::<SocketAddr>().map_err(|_| USAGE));
+    let addr = addrs.next().ok_or(USAGE)??;
+    if addr.ip().is_unspecified() {
+        return Err("peers send to this member's address, so it cannot be a wildcard");
+    }
+    Ok((addr, addrs.collect::<Result<_, _>>()?))
 }

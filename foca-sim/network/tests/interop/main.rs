@@ -6,7 +6,6 @@ mod bincode;
 mod broadcasts;
 mod calls;
 mod detect;
-mod event_loop;
 mod generations;
 mod indirect;
 mod join;

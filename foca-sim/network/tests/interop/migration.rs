@@ -293,8 +293,7 @@ fn mixed_cluster_migrates() {
 fn guide_migrates_a_published_cluster() {
     let page = migration_guide();
     let blocks = Vec::from_iter(page.split("```").filter_map(|b| b.strip_prefix("rust\n")));
-    let [event_loop, identity, filter, configuration] = blocks.try_into().expect("four examples");
-    assert!(include_str!("event_loop.rs").contains(event_loop));
+    let [identity, filter, configuration] = blocks.try_into().expect("three examples");
     assert!(include_str!("reused_address.rs").contains(filter));
     assert!(include_str!("generations.rs").contains(identity));
     assert!(include_str!("migration.rs").contains(configuration));

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: CC0-1.0
+//! A member on tokio: membership only, without `foca-runtime-tokio` and its dependencies.
+//!
+//! It forms a cluster with agents, or with copies of itself. Start them in any order, and press
+//! Ctrl-C to leave gracefully:
+//!
+//! ```text
+//! cargo run -p foca-core --example tokio_udp -- 127.0.0.1:9001 127.0.0.1:9000
+//! foca-agent run 127.0.0.1:9000
+//! ```
+//!
+//! To use it as the `main.rs` of a project next to a clone named `foca`:
+//!
+//! ```toml
+//! [dependencies]
+//! foca-codec = { path = "../foca/foca-codec", features = ["postcard"] }
+//! foca-core = { path = "../foca/foca-core" }
+//! rand = "0.10"
+//! serde = { version = "1", features = ["derive"] }
+//! tokio = { version = "1", features = ["macros", "net", "rt", "signal", "time"] }
+//! ```
+
+use std::error::Error;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::time::{Duration, UNIX_EPOCH};
+
+use foca_codec::{CheckedEnvelope, PostcardCodec};
+use foca_core::{Config, Event, Foca, Instant, NoBroadcasts, Setup, Status};
+use tokio::net::UdpSocket;
+use tokio::{signal, time};
+
+// Defines `NodeId`, the identity of agents: an address and a generation.
+foca_codec::node_id!();
+
+const SEED_RETRY: Duration = Duration::from_secs(1);
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let (addr, seeds) = arguments()?;
+    let socket = UdpSocket::bind(addr).await?;
+    let mut interrupt = pin!(signal::ctrl_c());
+
+    // `Instant` counts microseconds on any monotonic clock.
+    let started = time::Instant::now();
+    let now = || Instant::from_micros(started.elapsed().as_micros() as u64);
+    // Each restart needs a greater generation.
+    let generation = UNIX_EPOCH.elapsed()?.as_millis() as u64;
+    let setup = Setup {
+        identity: NodeId::new(socket.local_addr()?, generation),
+        config: Config::lan(),
+        codec: PostcardCodec,
+        broadcasts: NoBroadcasts,
+        // For agents with `--cluster NAME`, use `CheckedEnvelope::new(ClusterTag::from_name(NAME))`.
+        envelope: Box::new(CheckedEnvelope::default()),
+        seed: rand::random(),
+    };
+    let mut foca = Foca::new(setup, now())?;
+
+    let mut retry_at = now();
+    let mut buffer = vec![0; 65_536];
+    loop {
+        // The core does not retry seeds, and a seed may start later.
+        if retry_at <= now() {
+            retry_at = now() + SEED_RETRY;
+            for seed in &seeds {
+                if foca.member(seed).is_none_or(|it| !it.state.is_active()) {
+                    let _ = foca.announce(now(), seed); // Fails for our own address.
+                }
+            }
+        }
+        foca.handle_timeout(now()); // Does nothing before the deadline.
+
+        while let Some(transmit) = foca.poll_transmit(now(), &mut buffer) {
+            // A send error counts as a lost datagram, which the protocol tolerates.
+            let _ = socket.send_to(&buffer[..transmit.len], transmit.to).await;
+        }
+        while let Some(event) = foca.poll_event() {
+            println!("{event:?}");
+            if event == Event::Left {
+                return Ok(());
+            } else if event == Event::Defunct {
+                return Err("this member was declared down and cannot return".into());
+            }
+        }
+
+        let due = foca.poll_timeout().unwrap_or(retry_at).min(retry_at);
+        tokio::select! {
+            biased; // The first poll of `interrupt` installs the signal handler.
+            result = &mut interrupt, if foca.status() != Status::Left => {
+                result?;
+                foca.leave(now()); // Keep running until `Event::Left`.
+            }
+            // An error, such as a peer's closed port on Windows, is as harmless as a lost datagram.
+            received = socket.recv_from(&mut buffer) => {
+                if let Ok((len, from)) = received
+                    && let Err(reject) = foca.handle_datagram(now(), &buffer[..len])
+                {
+                    eprintln!("rejected a datagram from {from}: {reject}");
+                }
+            }
+            () = time::sleep(due.duration_since(now())) => {}
+        }
+    }
+}
+
+/// Returns this member's address, and its seeds.
+fn arguments() -> Result<(SocketAddr, Vec<SocketAddr>), &'static str> {
+    const USAGE: &str = "usage: tokio_udp IP:PORT [SEED_IP:PORT]...";
+    let args = std::env::args().skip(1);
+    let mut addrs = args.map(|arg| arg.parse::<SocketAddr>().map_err(|_| USAGE));
+    let addr = addrs.next().ok_or(USAGE)??;
+    if addr.ip().is_unspecified() {
+        return Err("peers send to this member's address, so it cannot be a wildcard");
+    }
+    Ok((addr, addrs.collect::<Result<_, _>>()?))
+}
