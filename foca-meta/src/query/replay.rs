@@ -1,8 +1,9 @@
 //! Replay protection for queries whose response is no longer cached.
 //!
 //! A sending process numbers its queries sequentially from a random start, so the numbers that we
-//! have seen from it form a few ranges, together called a window. Windows never expire, because a
-//! duplicate can be delayed for any length of time.
+//! have seen from it form a few ranges, together called a window. Windows age by their sender's
+//! numbers and not by time, because a paused node may have a duplicate in its socket for any length
+//! of time.
 //!
 //! A query is matched to a window by its number, not by the sender's generation: a process keeps
 //! its sequence when it renews its identity, and an identity without a generation does not reveal a
@@ -39,6 +40,10 @@ const GAP_MAX: u64 = 1 << 16;
 /// process. Numbers wrap around, so without this limit every number would eventually be rejected as
 /// a duplicate.
 const SPAN_MAX: u64 = 1 << 24;
+
+/// A window is dropped once the others of its address have advanced by this many numbers since it
+/// was last used. Otherwise a later sequence would eventually run into it.
+const AGE_MAX: u64 = 1 << 20;
 
 /// The numbers of past queries, by sender address.
 pub(crate) struct ReplayFilter<A> {
@@ -100,6 +105,12 @@ impl<A: Clone + Ord> ReplayFilter<A> {
             Some(index) => windows.remove(index),
             None => Window::new(number),
         };
+        // Counting queries would not do, because a sender has one sequence for all its peers.
+        let advance = window.extend(number).saturating_sub(window.highest);
+        windows.retain_mut(|other| {
+            other.age += advance;
+            other.age < AGE_MAX
+        });
         window.insert(number);
         window.trim(ranges_max);
         while windows.len() >= windows_max {
@@ -122,6 +133,8 @@ impl<A: Clone + Ord> ReplayFilter<A> {
 /// The query numbers seen from one sending process, extended to 64 bits so that they do not wrap.
 struct Window {
     highest: u64,
+    /// How far the sender's other windows have advanced since the latest insertion into this one.
+    age: u64,
     /// The query numbers seen, as sorted, disjoint, half-open ranges.
     ranges: VecDeque<core::ops::Range<u64>>,
 }
@@ -130,6 +143,7 @@ impl Window {
     fn new(number: u32) -> Self {
         Self {
             highest: 1 << 32 | u64::from(number),
+            age: 0,
             ranges: VecDeque::new(),
         }
     }
@@ -159,6 +173,7 @@ impl Window {
     fn insert(&mut self, number: u32) {
         let number = self.extend(number);
         self.highest = self.highest.max(number);
+        self.age = 0;
         let index = self.ranges.partition_point(|range| range.end < number);
         let mut merged = number..number + 1;
         while let Some(next) = self.ranges.get(index)
@@ -269,5 +284,40 @@ mod tests {
         (1..100_000).for_each(|addr| filter.insert(&addr, 0));
         (0..100).for_each(|n| filter.insert(&0, 2 * n));
         assert!(!filter.contains(&0, 1));
+    }
+
+    /// The sender's other numbers go to other peers.
+    /// Rule: ASK-3
+    #[test]
+    fn window_is_dropped_once_its_sender_has_used_a_million_later_numbers() {
+        const OLD: u32 = 1 << 22;
+        let mut filter = ReplayFilter::new();
+        filter.insert(&0, OLD);
+        filter.insert(&1, OLD);
+        for number in (0..2 * OLD).step_by(1 << 12) {
+            assert!(!filter.contains(&0, number), "{number}");
+            filter.insert(&0, number);
+            if number < OLD {
+                assert_eq!(filter.contains(&0, OLD), number < 1 << 20, "{number}");
+            }
+        }
+        assert!(filter.contains(&1, OLD));
+        let ranges = filter.senders.values().map(Sender::ranges).sum();
+        assert_eq!((filter.ranges, filter.evicted), (ranges, 0));
+    }
+
+    /// Rule: ASK-3
+    #[test]
+    fn window_in_use_is_kept_beside_a_later_one() {
+        const OLD: u32 = 1 << 31;
+        let mut filter = ReplayFilter::new();
+        for step in 0..1_000 {
+            if step % 200 == 0 {
+                filter.insert(&0, OLD + step);
+            }
+            // The numbers wrap.
+            filter.insert(&0, (step << 12).wrapping_sub(1 << 20));
+            assert!(filter.contains(&0, OLD), "{step}");
+        }
     }
 }
