@@ -28,6 +28,9 @@ const URGENT_DIVISOR: u32 = 4;
 /// The number of recent queries over which the response time is averaged.
 const SMOOTHING: u32 = 8;
 
+/// The response time of a query that took its whole timeout.
+const WHOLE_TIMEOUT: u32 = 1 << 24;
+
 /// A response often takes longer than the average by that divided by this.
 const JITTER_DIVISOR: u32 = 4;
 
@@ -47,8 +50,9 @@ pub(super) struct PeerQueue {
     waiting: BTreeMap<(Instant, u32), Ticket>,
     /// The same by deadline, without those that were found to be late.
     timely: BTreeSet<Ticket>,
-    /// The average time from a query's first transmission to its result or timeout.
-    response_time: Option<Duration>,
+    /// The average time from a query's first transmission to its result or timeout, as a fraction of
+    /// [`WHOLE_TIMEOUT`]. In seconds, slow jobs would make quick queries beside them seem hopeless.
+    response_fraction: Option<u32>,
     results: u32,
     turns: u32,
 }
@@ -62,7 +66,7 @@ impl PeerQueue {
             refused: BTreeMap::new(),
             waiting: BTreeMap::new(),
             timely: BTreeSet::new(),
-            response_time: None,
+            response_fraction: None,
             results: 0,
             turns: 0,
         }
@@ -122,15 +126,23 @@ impl PeerQueue {
     }
 
     /// Records how long a transmitted query took to get its result, or to time out.
-    pub(super) fn on_response_time(&mut self, elapsed: Duration) {
-        let average = self.response_time.unwrap_or(elapsed);
-        self.response_time = Some((average * (SMOOTHING - 1) + elapsed) / SMOOTHING);
+    pub(super) fn on_response_time(&mut self, ticket: &Ticket, elapsed: Duration) {
+        let timeout = ticket.timeout();
+        let scaled = elapsed.min(timeout) * WHOLE_TIMEOUT;
+        let fraction = (scaled.as_micros() / timeout.as_micros().max(1)) as u32;
+        let average = self.response_fraction.unwrap_or(fraction);
+        self.response_fraction = Some((average * (SMOOTHING - 1) + fraction) / SMOOTHING);
+    }
+
+    /// Returns how long a query is expected to take once it is transmitted.
+    fn response_time(&self, ticket: &Ticket) -> Duration {
+        ticket.timeout() * self.response_fraction.unwrap_or(0) / WHOLE_TIMEOUT
     }
 
     /// Returns the initial retransmission delay. A busy peer would spend its rate limit on
     /// responding twice, if a query were retransmitted while its response is under way.
-    pub(super) fn backoff(&self) -> Duration {
-        let response_time = self.response_time.filter(|_| self.is_busy);
+    pub(super) fn backoff(&self, ticket: &Ticket) -> Duration {
+        let response_time = self.is_busy.then(|| self.response_time(ticket));
         (QUERY_BACKOFF_MIN + response_time.unwrap_or_default()).min(QUERY_BACKOFF_MAX)
     }
 
@@ -151,13 +163,13 @@ impl PeerQueue {
     }
 
     /// Returns the query whose turn it is.
-    pub(super) fn next(&mut self, now: Instant) -> Option<u32> {
+    pub(super) fn next(&mut self, now: Instant) -> Option<Ticket> {
         // These have numbers, which the peer takes for duplicates once many later ones have passed.
         while let Some((&age, &oldest)) = self.refused.first_key_value() {
             // Timeouts inflate the response time, so it alone could rule out every refused query.
             let is_young = now < oldest.created_at + oldest.timeout() / 2;
             if is_young || !self.is_hopeless(now, &oldest) {
-                return Some(oldest.id);
+                return Some(oldest);
             }
             self.refused.remove(&age);
             self.waiting.insert(age, oldest);
@@ -169,28 +181,27 @@ impl PeerQueue {
             self.timely.pop_first();
         }
         let Some(first) = self.timely.first() else {
-            return self.waiting.values().next_back().map(|newest| newest.id);
+            return self.waiting.values().next_back().copied();
         };
         self.turns = self.turns.wrapping_add(1);
         let is_urgent = first.created_at + first.timeout() / URGENT_DIVISOR <= now;
         if is_urgent || !self.turns.is_multiple_of(TURNS_PER_OLDEST) {
-            return Some(first.id);
+            return Some(*first);
         }
-        self.waiting.values().next().map(|oldest| oldest.id)
+        self.waiting.values().next().copied()
     }
 
     /// Returns whether a query should yield to those that are more likely to succeed.
     fn is_late(&self, now: Instant, ticket: &Ticket) -> bool {
-        let ample = AMPLE_RESPONSE_TIMES * self.response_time.unwrap_or_default();
+        let ample = AMPLE_RESPONSE_TIMES * self.response_time(ticket);
         let left = ticket.deadline.duration_since(now);
         left < ample.min(ticket.timeout() / 2) || self.is_hopeless(now, ticket)
     }
 
     /// Returns whether a response could hardly arrive before the query's deadline.
     fn is_hopeless(&self, now: Instant, ticket: &Ticket) -> bool {
-        let response_time = self.response_time.unwrap_or_default();
+        let response_time = self.response_time(ticket);
         let left = ticket.deadline.duration_since(now);
-        // A timeout below the average belongs to a query that is quicker than the others.
-        response_time < ticket.timeout() && left < response_time + response_time / JITTER_DIVISOR
+        left < response_time + response_time / JITTER_DIVISOR
     }
 }

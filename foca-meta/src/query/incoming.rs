@@ -24,7 +24,12 @@ const SHARED_QUERIES: usize = INCOMING_QUERIES_MAX - 512;
 /// that their responses are not computed only to arrive too late.
 const BACKLOG_MAX: usize = 32;
 
-/// The same for exempt queries. It leaves them room when the caller's others have filled the
+/// While the rate limit delays responses, the callers divide a backlog of this many for each second
+/// that a query has left. A full one for each caller would make every response late, and a smaller
+/// one would refuse queries that have time to wait.
+const SHARED_BACKLOG_PER_SECOND: usize = 64;
+
+/// [`BACKLOG_MAX`] for exempt queries. It leaves them room when the caller's others have filled the
 /// backlog, and as many again are about to.
 const EXEMPT_BACKLOG_MAX: usize = 2 * BACKLOG_MAX + QUERIES_PER_MEMBER_MAX;
 
@@ -137,11 +142,11 @@ impl<I: Identity> IncomingQueries<I> {
         }
         // A local query is not retransmitted, and slow handlers must not block `foca-agent ping`.
         let is_exempt = is_local || is_reserved(query.name);
-        if let Some(refusal) = self.refusal(addr, is_exempt) {
+        let within = Duration::from_millis(query.millis.into()).min(QUERY_TIME_MAX);
+        if let Some(refusal) = self.refusal(addr, within, is_exempt) {
             self.on_refusal(now, addr, refusal);
             return Some(Reply::Refuse);
         }
-        let within = Duration::from_millis(query.millis.into()).min(QUERY_TIME_MAX);
         let entry = Entry {
             digest,
             deadline: now + within,
@@ -162,11 +167,16 @@ impl<I: Identity> IncomingQueries<I> {
 
     /// Returns why one more query of this caller must be refused, if it must. `is_exempt` admits it
     /// despite the caller's other queries.
-    fn refusal(&self, addr: &I::Addr, is_exempt: bool) -> Option<Refusal> {
+    fn refusal(&self, addr: &I::Addr, within: Duration, is_exempt: bool) -> Option<Refusal> {
         let caller = self.cache.caller(addr)?;
+        let shared = SHARED_BACKLOG_PER_SECOND * within.as_millis().div_ceil(1_000) as usize;
+        let backlog_share = match self.backlog_due {
+            Some(_) => (shared / self.backlog.len().max(1)).clamp(1, BACKLOG_MAX),
+            None => BACKLOG_MAX,
+        };
         let (open_max, backlog_max) = match is_exempt {
             true => (INCOMING_QUERIES_MAX, EXEMPT_BACKLOG_MAX),
-            false => (QUERIES_PER_MEMBER_MAX, BACKLOG_MAX),
+            false => (QUERIES_PER_MEMBER_MAX, backlog_share),
         };
         let share = (SHARED_QUERIES / self.cache.open_callers.max(1)).max(1);
         let free = INCOMING_QUERIES_MAX.saturating_sub(self.cache.usage.open);
@@ -487,5 +497,40 @@ mod tests {
         let sent = replies.messages.len() as u64;
         assert!((100..200).contains(&sent), "{sent}");
         assert_eq!(sent + incoming.limited, 1_000);
+    }
+
+    /// Rule: ASK-4
+    #[test]
+    fn callers_divide_the_backlog_while_the_rate_limit_delays_it() {
+        for (callers, millis, is_delayed, places) in [
+            (1, 1_000, true, 32),
+            (8, 500, true, 8),
+            (8, 2_000, true, 16),
+            (8, 10_000, true, 32),
+            (8, 1_000, false, 32),
+            (100, 1_000, true, 1),
+        ] {
+            let mut incoming = Incoming::new(1);
+            let respond = |incoming: &mut Incoming, port, name, number| {
+                let query = Query {
+                    number,
+                    millis,
+                    name,
+                    payload: b"",
+                };
+                let from = Peer::unsolicited(caller(port));
+                incoming.receive(Instant::ZERO, &from, query, false);
+                let query = incoming.pop(Instant::ZERO)?;
+                incoming.respond(&query, Response::NoHandler);
+                Some(())
+            };
+            (2..=callers).for_each(|port| respond(&mut incoming, port, "load", 0).expect("room"));
+            if is_delayed {
+                incoming.delay_backlog(Instant::from_micros(1));
+            }
+            let admitted = (0..100).filter_map(|number| respond(&mut incoming, 1, "load", number));
+            assert_eq!(admitted.count(), places, "{callers} {millis} {is_delayed}");
+            assert!(respond(&mut incoming, 1, "_status", 100).is_some());
+        }
     }
 }

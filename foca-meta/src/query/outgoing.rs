@@ -183,7 +183,8 @@ impl<I: Identity> OutgoingQueries<I> {
                 Turn::Reserved(id) => (id, QUERY_BACKOFF_MIN),
                 Turn::Peer(addr) => {
                     let queue = self.peers.get_mut(&addr)?;
-                    (queue.next(now)?, queue.backoff())
+                    let ticket = queue.next(now)?;
+                    (ticket.id, queue.backoff(&ticket))
                 }
             };
             if let Some(query) = self.pending.get_mut(&id) {
@@ -247,10 +248,11 @@ impl<I: Identity> OutgoingQueries<I> {
     }
 
     fn record_response_time(&mut self, now: Instant, id: u32) {
-        if let Some((_, sent_at)) = self.pending.get(&id).and_then(|query| query.first_sent) {
-            self.update_queue(id, |queue| {
-                queue.on_response_time(now.duration_since(sent_at));
-            });
+        if let Some(query) = self.pending.get(&id)
+            && let Some((_, sent_at)) = query.first_sent
+        {
+            let (ticket, elapsed) = (query.ticket, now.duration_since(sent_at));
+            self.update_queue(id, |queue| queue.on_response_time(&ticket, elapsed));
         }
     }
 

@@ -20,6 +20,11 @@ impl<K: Clone + Ord, T> RoundRobin<K, T> {
         self.turns.is_empty()
     }
 
+    /// Returns the number of keys that have items.
+    pub(super) fn len(&self) -> usize {
+        self.turns.len()
+    }
+
     pub(super) fn iter(&self, key: &K) -> impl Iterator<Item = &T> {
         self.queues.get(key).into_iter().flatten()
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use foca_base::random::Random;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Instant, Member as Record, Setup};
 use foca_core_support::{Id, Node, Policy, id_gen, millis};
@@ -12,6 +13,8 @@ use foca_sim_network::Machine;
 
 /// Queries go to this member, unless the plan names others.
 pub(crate) const RESPONDER: u16 = 0;
+
+const BATCH_NAME: &str = "job";
 
 pub(crate) type Outcome = Result<Vec<u8>, QueryError>;
 
@@ -33,6 +36,21 @@ pub(crate) enum Handler {
     /// It reads a query only when it has responded to the previous one.
     Serial(Duration),
     Concurrent(Duration),
+    /// It handles queries concurrently. Those of a batch take this long, give or take a fifth, and
+    /// the others no time.
+    SlowBatch(Duration),
+}
+
+impl Handler {
+    fn time(self, name: &str, serial: u64) -> Duration {
+        match self {
+            Self::Serial(time) | Self::Concurrent(time) => time,
+            Self::SlowBatch(time) if name == BATCH_NAME => {
+                time * 4 / 5 + Random::new(serial).within(time * 2 / 5)
+            }
+            Self::SlowBatch(_) => Duration::ZERO,
+        }
+    }
 }
 
 /// What a member has seen since the report was last taken.
@@ -164,7 +182,7 @@ impl Member {
 
     fn query(&mut self, now: Instant) {
         let to = self.responders[self.serial as usize % self.responders.len()];
-        match self.send(now, to, self.timeout) {
+        match self.send(now, to, "get", self.timeout) {
             Ok(id) => drop(self.pending.insert(id, (self.serial, now))),
             Err(_) => self.report.failed += 1,
         }
@@ -173,7 +191,9 @@ impl Member {
     /// Sends `count` queries at once to the responder, beside the load.
     pub(crate) fn send_batch(&mut self, now: Instant, count: u64, timeout: Duration) {
         for _ in 0..count {
-            let id = self.send(now, RESPONDER, timeout).expect("room");
+            let id = self
+                .send(now, RESPONDER, BATCH_NAME, timeout)
+                .expect("room");
             self.batch.insert(id, (self.serial, now));
         }
     }
@@ -184,15 +204,20 @@ impl Member {
         }
     }
 
-    fn send(&mut self, now: Instant, to: u16, timeout: Duration) -> Result<u32, QueryError> {
+    fn send(
+        &mut self,
+        now: Instant,
+        to: u16,
+        name: &str,
+        timeout: Duration,
+    ) -> Result<u32, QueryError> {
         self.serial += 1;
-        let request = ("get", &self.serial.to_le_bytes()[..]);
+        let request = (name, &self.serial.to_le_bytes()[..]);
         self.meta
             .query(now, &id_gen(to, 1), request, timeout, &mut self.foca)
     }
 
     fn serve(&mut self, now: Instant) {
-        let (Handler::Serial(delay) | Handler::Concurrent(delay)) = self.handler;
         loop {
             while self.running.front().is_some_and(|(done, _)| *done <= now) {
                 let (_, query) = self.running.pop_front().expect("a query");
@@ -214,7 +239,9 @@ impl Member {
                 "a query was delivered twice"
             );
             *bits |= 1 << (serial % 128);
-            self.running.push_back((now + delay, query));
+            let done = now + self.handler.time(&query.name, serial);
+            let index = self.running.partition_point(|(other, _)| *other <= done);
+            self.running.insert(index, (done, query));
         }
     }
 }

@@ -3,7 +3,7 @@
 use foca_base::random::Random;
 use foca_core_support::{millis, seconds};
 
-use crate::member::Handler::{Concurrent, Serial};
+use crate::member::Handler::{Concurrent, Serial, SlowBatch};
 use crate::member::Load::{Bursts, Rate, Tasks};
 use crate::member::{RESPONDER, Report};
 use crate::world::{BYSTANDER, FIRST_CALLER, Period, Plan, World};
@@ -109,6 +109,33 @@ fn tasks_with_short_timeouts_do_not_starve_a_batch() {
     assert!(batch.slowest < seconds(15), "{batch:?}");
 }
 
+/// The peer finishes a job every 30 or 140 ms, so a quick query needs to wait only that long, once
+/// the jobs that the peer refused at the start are done.
+/// Rule: ASK-10
+#[test]
+fn slow_jobs_do_not_starve_quick_queries() {
+    for (job, timeout, count) in [(millis(900), 1, 1_400), (millis(4_500), 5, 280)] {
+        for (round_trip, seed) in [(0, 1), (0, 2), (50, 3)] {
+            let mut world = World::new(Plan {
+                seed,
+                timeout: seconds(timeout),
+                handler: SlowBatch(job),
+                ..Plan::new(&[Rate(5)], 16).with_link(round_trip, 0)
+            });
+            world.with(FIRST_CALLER, |member, now| {
+                member.send_batch(now, count, seconds(300));
+            });
+            world.run(4 * timeout);
+            let period = world.run(20);
+            let quick = &period.callers()[0];
+            assert!(quick.answered >= 95, "{:?} {quick:?}", world.plan);
+            world.run(30);
+            let batch = world.with(FIRST_CALLER, |member, _| member.batch_report.clone());
+            assert_eq!(batch.answered, count, "{batch:?}");
+        }
+    }
+}
+
 /// Rule: ASK-11
 #[test]
 fn simultaneous_bursts_cause_no_warning() {
@@ -161,6 +188,32 @@ fn distant_overloaded_peer_spends_its_time_on_queries_that_succeed() {
         let period = world.run(10);
         assert!(period.rate() >= rate, "{handler:?} {period:?}");
     }
+}
+
+/// The rate limit allows about 250 of these responses a second, and at least half must be in time.
+/// Rule: ASK-4
+#[test]
+fn late_responses_to_many_callers_do_not_take_the_bandwidth() {
+    for load in [Rate(36), Rate(44)] {
+        let mut world = World::new(Plan {
+            timeout: seconds(1),
+            ..Plan::new(&[load; 8], 1_000).with_link(150, 0)
+        });
+        world.run(10);
+        let period = world.run(15);
+        assert!(period.rate() >= 125, "{load:?} {period:?}");
+    }
+}
+
+/// Their responses wait for a third of a second.
+/// Rule: ASK-4
+#[test]
+fn many_callers_are_not_refused_while_their_responses_have_time() {
+    let plan = Plan {
+        timeout: seconds(2),
+        ..Plan::new(&[Tasks(16); 5], 1_000)
+    };
+    at_least(230)(&complete(&mut World::new(plan), 15));
 }
 
 /// Runs a plan with five seeds, at a round-trip time of 150 ms and with 5 % loss.
