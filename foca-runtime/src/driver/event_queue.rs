@@ -45,6 +45,8 @@ impl<I> EventQueue<I> {
         if let Some(Event::Lost(events)) = self.queue.back_mut() {
             *events += losses;
         } else {
+            // The queue is at its limit, so doubling the allocation would waste half of it.
+            self.queue.reserve_exact(1);
             self.queue.push_back(Event::Lost(losses));
         }
     }
@@ -153,5 +155,14 @@ mod tests {
             assert_eq!(queue.next(), Poll::Ready(None));
             assert_eq!(queue.next(), Poll::Ready(None));
         });
+    }
+
+    #[test]
+    fn marker_does_not_double_the_allocation() {
+        let capacity = EventQueue::new(1_024).with(|queue| {
+            (0..2_000).for_each(|id| queue.push(Event::MemberUp(id)));
+            queue.queue.capacity()
+        });
+        assert!(capacity < 1_100, "{capacity}");
     }
 }
