@@ -155,6 +155,13 @@ impl<I: Identity> Meta<I> {
         self.mtu.unreported.take()
     }
 
+    /// Returns the sender of the latest datagram that was counted in `datagrams_malformed`, once, for
+    /// the caller to warn the operator.
+    #[must_use]
+    pub const fn poll_malformed_sender(&mut self) -> Option<I> {
+        self.malformed_sender.take()
+    }
+
     /// Returns how long the rate limit delays this node's latest change, if that is more than five
     /// seconds. At most one delay is reported in a minute, for the caller to warn the operator.
     #[must_use]

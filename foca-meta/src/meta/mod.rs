@@ -57,6 +57,8 @@ pub struct Meta<I: Identity> {
     response_limit: ResponseLimit,
     /// When a peer most recently reported a digest of its whole store that equalled ours.
     last_in_sync: Option<Instant>,
+    /// The sender of the latest malformed datagram, until it is reported to the application.
+    malformed_sender: Option<I>,
 }
 
 impl<I: Identity> Meta<I> {
@@ -78,6 +80,7 @@ impl<I: Identity> Meta<I> {
             mtu: PathMtu::new(),
             response_limit: ResponseLimit::new(settings.answers_bytes_per_second),
             last_in_sync: None,
+            malformed_sender: None,
             settings,
         };
         meta.refresh_members(now, foca);
@@ -151,6 +154,7 @@ impl<I: Identity> Meta<I> {
         self.refresh(now, foca);
         let Some((clock, entries)) = read(foca.codec(), &extension.content) else {
             self.replica.stats.datagrams_malformed += 1;
+            self.malformed_sender = Some(extension.from);
             return;
         };
         self.events.log.observe_clock(clock);

@@ -177,6 +177,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
                     .on_accepted(now, self.foca.config(), evidence);
                 if let Some(meta) = &mut self.extension.meta {
                     meta.handle_extension(now, &mut self.foca);
+                    if let Some(sender) = meta.poll_malformed_sender() {
+                        let from = from.or_else(|| Some(sender.addr().to_endpoint()));
+                        let rejects = &mut self.diagnostics.rejects;
+                        rejects.record(now, Reject::Undecodable, from, datagram);
+                    }
                 }
             }
             Err(reject) => self.diagnostics.rejects.record(now, reject, from, datagram),

@@ -4,6 +4,10 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use foca_codec::CheckedEnvelope;
+use foca_core::{Foca, NoBroadcasts, Setup};
+use foca_runtime::{Config, NodeId, PostcardCodec};
+
 use crate::log::Log;
 use crate::sim::{Member, Net};
 
@@ -100,4 +104,48 @@ fn silent_seed_on_the_default_port_is_reported_with_the_own_port() {
     let text = log.text();
     assert!(text.contains("write them as HOST:7001\n"), "{text}");
     assert!(!text.contains("all is well"), "{text}");
+}
+
+/// Rule: EXT-2
+#[test]
+fn malformed_extension_datagrams_are_logged_with_their_sender() {
+    let log = Log::begin();
+    let net = Net::new();
+    let tagged = |n| net.member_with(n, |config| config.seeds([Net::addr(0)]).tags([("a", "b")]));
+    let mut members = [0, 1].map(tagged);
+    net.run(&mut members.each_mut(), 10 * SECOND);
+    assert!(!log.text().contains("rejected"), "{}", log.text());
+
+    let config = Config::simple().with(|settings| settings.extensions = true);
+    let setup = Setup {
+        identity: NodeId::new(Net::addr(1), 1),
+        config: config.expect("valid"),
+        codec: PostcardCodec,
+        broadcasts: NoBroadcasts,
+        envelope: Box::new(CheckedEnvelope::default()),
+        seed: 1,
+    };
+    let mut sender = Foca::new(setup, net.now()).expect("valid");
+    let (to, mut datagram) = (NodeId::new(Net::addr(0), 1), vec![0; 1_232]);
+    let sent = sender.send_extension(net.now(), &to, 0, &mut datagram, |_, out| {
+        // The format, a clock, and an entry of a reserved type.
+        out[..3].copy_from_slice(&[0, 0, 7]);
+        3
+    });
+    datagram.truncate(sent.expect("a datagram").len);
+    let copies = vec![(datagram, Net::addr(1)); 3];
+    net.socket(0, |socket| socket.inbox.extend(copies));
+    net.run(&mut members.each_mut(), 130 * SECOND);
+
+    assert_eq!(members[0].handle.meta_stats().datagrams_malformed, 3);
+    let text = log.text();
+    let lines = text.lines();
+    let reasons = lines.filter_map(|line| Some(line.split_once("datagrams were rejected; ")?.1));
+    assert_eq!(
+        Vec::from_iter(reasons),
+        [
+            "1 was undecodable, from 10.0.0.1:7001",
+            "2 were undecodable, the last one from 10.0.0.1:7001"
+        ]
+    );
 }
