@@ -66,5 +66,10 @@ foca_core::counters! {
         pub events_rejected: u64,
         /// The part of `questions_refused` that arrived in bursts, and was not due to slow handlers.
         pub queries_refused_in_bursts: u64,
+        /// Republications of the local metadata that waited, because a peer keeps reporting another
+        /// digest for its current version.
+        pub republications_delayed: u64,
+        /// Local metadata changes that peers may ignore, because all version numbers were used.
+        pub changes_unversioned: u64,
     }
 }

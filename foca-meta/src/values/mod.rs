@@ -1,5 +1,6 @@
 //! Metadata values: publication of this node's, and validation and visibility of its peers'.
 
+mod backoff;
 mod rate_limit;
 
 use alloc::collections::BTreeSet;
@@ -12,6 +13,7 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Member};
 use crate::gossip::Replica;
 use crate::outbox::Peer;
 use crate::store::Item;
+use crate::values::backoff::Backoff;
 use crate::values::rate_limit::RateLimit;
 use crate::wire::entry::{Fragment, Version};
 
@@ -38,6 +40,7 @@ pub(crate) struct Values<I: Identity> {
     /// all peers before it leaves.
     pub(crate) is_frozen: bool,
     limit: RateLimit,
+    backoff: Backoff,
     /// The wrapping sum of what the rate limit has charged for this node's changes.
     pub(crate) published_bytes: u32,
     /// A long delay, until it is reported to the application.
@@ -48,12 +51,13 @@ pub(crate) struct Values<I: Identity> {
 }
 
 impl<I: Identity> Values<I> {
-    pub(crate) const fn new(bytes_per_second: NonZeroU32) -> Self {
+    pub(crate) fn new(bytes_per_second: NonZeroU32) -> Self {
         Self {
             version: 0,
             draft: None,
             is_frozen: false,
             limit: RateLimit::new(bytes_per_second),
+            backoff: Backoff::default(),
             published_bytes: 0,
             unreported: None,
             report_at: Instant::ZERO,
@@ -83,14 +87,18 @@ impl<I: Identity> Values<I> {
         }
     }
 
-    /// Returns when the waiting value may be published.
+    /// Returns when the waiting value may be published, or a conflict superseded.
     pub(crate) fn due(&self) -> Instant {
         let draft = self.draft.as_ref().filter(|_| !self.is_frozen);
-        draft.map_or(Instant::MAX, |(_, due)| *due)
+        draft.map_or_else(|| self.backoff.due(), |(_, due)| *due)
     }
 
     /// Publishes the waiting value, if the rate limit allows it.
     pub(crate) fn publish_due(&mut self, now: Instant, replica: &mut Replica<I>) {
+        if self.backoff.due() <= now {
+            self.backoff.on_republish(now, replica.gossip.duration());
+            self.republish(now, replica);
+        }
         if self.due() <= now {
             self.publish(now, replica);
         }
@@ -101,7 +109,13 @@ impl<I: Identity> Values<I> {
         let Some((bytes, _)) = self.draft.take() else {
             return;
         };
+        replica.stats.changes_unversioned += u64::from(self.version == u32::MAX);
         self.version = self.version.saturating_add(1);
+        self.backoff.has_conflict = false;
+        if replica.local_value().is_none_or(|old| old.bytes != bytes) {
+            // An earlier process may have used this version, which must not delay a real change.
+            self.backoff.until = now;
+        }
         let (key, store) = (replica.local_key, &replica.store);
         let mut item = store.item(key, replica.local_id.clone(), self.version, bytes);
         item.supports_patches = true;
@@ -145,12 +159,25 @@ impl<I: Identity> Values<I> {
             self.version = self.version.max(version.version);
             return;
         };
-        if version.version >= item.version && version.digest != item.digest {
-            self.version = version.version;
-            self.is_frozen = false;
-            if self.draft.is_none() {
-                self.set(now, item.bytes.clone(), replica);
-            }
+        if version.version < item.version || version.digest == item.digest {
+            return;
+        }
+        if version.version > item.version || self.draft.is_some() {
+            self.version = self.version.max(version.version);
+            self.republish(now, replica);
+        } else if !self.backoff.has_conflict {
+            self.backoff.has_conflict = true;
+            replica.stats.republications_delayed += u64::from(now < self.backoff.until);
+        }
+    }
+
+    /// Makes sure that a new version follows, with the current value unless another one waits.
+    fn republish(&mut self, now: Instant, replica: &mut Replica<I>) {
+        self.is_frozen = false;
+        if self.draft.is_none()
+            && let Some(item) = replica.local_value()
+        {
+            self.set(now, item.bytes.clone(), replica);
         }
     }
 
@@ -270,4 +297,27 @@ fn is_useless_patch<I: Identity>(fragment: &Fragment<'_, I>, stored: Option<&Ite
     stored.is_none_or(|stored| {
         stored.owner == fragment.owner && !(base..fragment.version).contains(&stored.version)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Store;
+    use foca_codec::PostcardCodec;
+    use foca_core_support::id_gen;
+
+    /// Rule: META-2
+    #[test]
+    fn changes_after_the_last_version_are_counted() {
+        let store = Store::new(0, usize::MAX);
+        let mut replica = Replica::new(&id_gen(0, 1), store, 1, &PostcardCodec);
+        let mut values = Values::new(NonZeroU32::MAX);
+        values.version = u32::MAX - 2;
+        let counts = [1, 2, 3, 4].map(|byte| {
+            values.set(Instant::ZERO, Arc::from([byte]), &mut replica);
+            values.publish(Instant::ZERO, &mut replica);
+            replica.stats.changes_unversioned
+        });
+        assert_eq!(counts, [0, 0, 1, 2]);
+    }
 }

@@ -126,7 +126,7 @@ fn flood_of_events_delays_metadata_little() {
 }
 
 /// Returns the key of the metadata of member `n` (META-2).
-fn metadata_key(n: u16, host: &Host) -> u64 {
+pub(crate) fn metadata_key(n: u16, host: &Host) -> u64 {
     let mut out = [0; 99];
     let len = Codec::<Id>::encode_addr(&PostcardCodec, &addr(n), &mut out).expect("fits");
     let mut hasher = SipHasher24::new_with_keys(host.foca.config().reconciliation_key, 2);

@@ -12,6 +12,7 @@ mod limits;
 mod patches;
 mod queries;
 mod rate_limit;
+mod republish;
 mod staleness;
 mod support;
 mod user_events;

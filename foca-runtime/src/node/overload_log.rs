@@ -18,7 +18,7 @@ struct Limit {
     warning: &'static str,
 }
 
-const LIMITS: [Limit; 7] = [
+const LIMITS: [Limit; 8] = [
     Limit {
         counter: |stats| stats.answers_limited,
         warning: "responses to queries, or to requests for metadata and events, are delayed or dropped by the rate \
@@ -55,6 +55,12 @@ const LIMITS: [Limit; 7] = [
         counter: |stats| stats.values_refused,
         warning: "peers' metadata is rejected, because the store is full (values_refused): make it smaller, or raise \
                   `values_bytes_max`",
+    },
+    Limit {
+        // Only a member that changes its metadata many times a second gets this far.
+        counter: |stats| stats.changes_unversioned,
+        warning: "peers may keep this member's old tags and metadata, because it has used all 2^32 versions \
+                  (changes_unversioned): restart it",
     },
 ];
 
