@@ -1,54 +1,23 @@
-//! A global allocator that tracks peak heap usage.
+//! The heap's size, and the limits that keep the protocol within it. Run `check-heap` after changing
+//! either.
 
-use core::alloc::{GlobalAlloc, Layout};
-use core::ptr::addr_of_mut;
-use core::sync::atomic::{AtomicUsize, Ordering};
-
-use embedded_alloc::LlffHeap;
+use foca_core::Settings;
 
 use crate::envelope;
 
 /// Maximum number of member records, including down members. Further members are rejected.
 pub const MEMBERS_MAX: usize = 100;
 
-/// Heap size, sufficient for [`MEMBERS_MAX`] members. Ten members need 16 KiB.
-const HEAP_BYTES: usize = 48 * 1_024 + envelope::HEAP_BYTES;
+/// Heap size for [`MEMBERS_MAX`] members. Usage peaks when a lost link returns, because the record
+/// of every member then changes at once.
+pub const HEAP_BYTES: usize = 80 * 1_024 + envelope::HEAP_BYTES;
 
-struct Heap {
-    heap: LlffHeap,
-    peak_bytes: AtomicUsize,
-}
-
-#[global_allocator]
-static HEAP: Heap = Heap {
-    heap: LlffHeap::empty(),
-    peak_bytes: AtomicUsize::new(0),
-};
-
-// SAFETY: every call is forwarded to the inner allocator.
-unsafe impl GlobalAlloc for Heap {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: the caller upholds the contract of `GlobalAlloc::alloc`.
-        let memory = unsafe { self.heap.alloc(layout) };
-        self.peak_bytes
-            .fetch_max(self.heap.used(), Ordering::Relaxed);
-        memory
-    }
-
-    unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
-        // SAFETY: the caller upholds the contract of `GlobalAlloc::dealloc`.
-        unsafe { self.heap.dealloc(memory, layout) }
-    }
-}
-
-/// Initialises the allocator. Call it once, before the first allocation.
-pub fn init() {
-    static mut MEMORY: [u8; HEAP_BYTES] = [0; HEAP_BYTES];
-    // SAFETY: nothing else refers to this memory, and the allocator panics if initialised twice.
-    unsafe { HEAP.heap.init(addr_of_mut!(MEMORY) as usize, HEAP_BYTES) }
-}
-
-/// Returns the peak heap usage in bytes.
-pub fn peak_bytes() -> usize {
-    HEAP.peak_bytes.load(Ordering::Relaxed)
+/// Replaces the default limits, which suit a server.
+pub fn set_limits(settings: &mut Settings) {
+    settings.members_max = MEMBERS_MAX;
+    settings.outbox_max = 128;
+    // After an overflow, `Event::Lost` tells the application to read the member list again.
+    settings.events_max = 16;
+    settings.checks_max = 4;
+    settings.relays_max = 16;
 }

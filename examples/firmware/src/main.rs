@@ -8,6 +8,7 @@
 
 extern crate alloc;
 
+mod allocator;
 mod board;
 mod envelope;
 mod heap;
@@ -24,32 +25,27 @@ use foca_core::{Config, Foca, Identity, Instant, NoBroadcasts, Setup, State, Sta
 use board::{print, println};
 use udp::{DATAGRAM_BYTES_MAX, Udp};
 
-/// Interval between join attempts.
-const JOIN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval between join attempts. Each goes to one seed, because smoltcp sends at most one ARP
+/// request a second, which an absent seed would otherwise always take.
+const JOIN_RETRY_INTERVAL: Duration = Duration::from_millis(1_500);
 
 /// Maximum number of datagrams read per loop iteration, so that a flood cannot starve timers and
 /// output.
 const READ_MAX: usize = 64;
 
-/// Maximum number of queued outbound datagrams.
-const OUTBOX_MAX: usize = 128;
-
 foca_codec::node_id!();
 
 #[entry]
 fn main() -> ! {
-    heap::init();
+    allocator::init();
     let (mut board, nic) = board::start();
     let mut socket = Udp::bind(nic, board.address.port(), board.now());
     // Matches `foca-agent --profile local`. Use `Config::lan()` across hosts.
-    let config = Config::local().with(|settings| {
-        settings.members_max = heap::MEMBERS_MAX;
-        settings.outbox_max = OUTBOX_MAX;
-    });
+    let config = Config::local().with(heap::set_limits);
     let setup = Setup {
-        // Without a wall clock or storage, always start at generation 1. If peers remember a higher
-        // generation, `Foca` moves past it.
-        identity: NodeId::new(board.address, 1),
+        // A random generation lets peers tell one boot from the next, without a wall clock or
+        // storage. If they remember a higher one, `Foca` moves past it.
+        identity: NodeId::new(board.address, board.generation.into()),
         config: config.expect("limits that fit together"),
         codec: PostcardCodec,
         broadcasts: NoBroadcasts,
@@ -58,6 +54,7 @@ fn main() -> ! {
     };
     let mut foca = Foca::new(setup, board.now()).expect("a datagram has room for the identity");
     let mut buffer = [0; DATAGRAM_BYTES_MAX];
+    let mut seeds = board.seeds.clone().into_iter().cycle();
     let mut next_attempt = Instant::ZERO;
 
     loop {
@@ -75,8 +72,8 @@ fn main() -> ! {
         // `Foca` sends each join request only once, so retry the seeds here.
         if foca.status() == Status::Alone && now >= next_attempt {
             next_attempt = now + JOIN_RETRY_INTERVAL;
-            for seed in &board.seeds {
-                let _ = foca.announce(now, seed);
+            if let Some(seed) = seeds.next() {
+                let _ = foca.announce(now, &seed);
             }
         }
 
@@ -115,7 +112,7 @@ fn print_view(foca: &Foca<NodeId, PostcardCodec>, now: Instant) {
         };
         print!(" {}{}", member.id.addr(), mark);
     }
-    let heap = heap::peak_bytes();
+    let heap = allocator::peak_bytes();
     let stack = stack::peak_bytes();
     println!(" (heap {} B, stack {} B at most)", heap, stack);
 }

@@ -1,14 +1,16 @@
 //! A harness that measures one member's flash, heap and stack usage in a simulated cluster.
 //!
-//! The binaries in `bin` differ only in the protocol implementation. `examples/firmware/sizes` compares
-//! their output.
+//! `sizes` compares the binaries that call [`report`], which differ only in the protocol
+//! implementation.
 
 #![no_std]
 
 extern crate alloc;
 
 mod cluster;
-mod heap;
+pub mod heap;
+#[cfg(feature = "meta")]
+pub mod meta;
 #[path = "../../src/stack.rs"]
 mod stack;
 
@@ -16,7 +18,7 @@ use core::panic::PanicInfo;
 
 use cortex_m_semihosting::{debug, hprintln};
 
-pub use cluster::{Member, Network};
+pub use cluster::{Cluster, MEASURED, Member, Network, new_measured};
 
 /// Prints the flash size, then the peak heap and stack usage in clusters of 10 and 100 members, all
 /// in bytes.
@@ -37,6 +39,11 @@ pub fn report<M: Member>() -> ! {
         large_heap,
         large_stack
     );
+    exit()
+}
+
+/// Ends the emulation successfully.
+pub fn exit() -> ! {
     loop {
         debug::exit(debug::EXIT_SUCCESS);
     }

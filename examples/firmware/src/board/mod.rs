@@ -38,6 +38,8 @@ pub struct Board {
     /// Random seeds, which must be unpredictable and differ on every boot. Use the TRNG on real
     /// hardware.
     pub random: [u64; 2],
+    /// A third random value. Every peer sees it, so never derive it from the two seeds.
+    pub generation: u32,
     /// The address that this node advertises to its peers.
     pub address: SocketAddr,
     /// Addresses of the seed nodes to join through.
@@ -46,7 +48,7 @@ pub struct Board {
 }
 
 /// Initialises the clock and the network controller, and reads the configuration from the
-/// semihosting command line: `RANDOM RANDOM OWN_PORT SEED_PORT...`.
+/// semihosting command line: `RANDOM RANDOM GENERATION OWN_PORT SEED_PORT...`.
 pub fn start() -> (Board, Nic) {
     let mut timer = Peripherals::take().expect("called once").SYST;
     timer.set_clock_source(SystClkSource::Core);
@@ -63,11 +65,13 @@ pub fn start() -> (Board, Nic) {
         let number = words.next().and_then(|word| word.parse().ok());
         number.expect("a random number")
     });
+    let generation = words.next().and_then(|word| word.parse().ok());
     let mut addrs = words
         .map(|port| port.parse().expect("a port"))
         .map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let board = Board {
         random,
+        generation: generation.expect("a random number of 32 bits"),
         address: addrs.next().expect("our own port"),
         seeds: addrs.collect(),
         micros: 0,
