@@ -50,7 +50,9 @@ jobs:
           - name: python
             run-steps: python sdist
           - name: examples
-            run-steps: quic grpc firmware firmware-sizes
+            run-steps: quic grpc
+          - name: embedded
+            run-steps: firmware firmware-sizes embassy
           - name: toolchains
             run-steps: msrv
           - name: benchmarks
