@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use foca_codec::{BincodeCodec, CheckedEnvelope};
 use foca_core::{Config, Event, Foca, Identity, Instant, Member, NoBroadcasts, Setup};
 use foca_sim::Machine;
-use foca_sim::scenario::{Diary, Id, News, Participant, Scenario, run_members};
+use foca_sim::scenario::{EventLog, Id, News, Participant, Scenario, run_members};
 use serde::{Deserialize, Serialize};
 
 /// A custom identity that includes the member's rack.
@@ -45,7 +45,7 @@ impl Identity for Server {
 
 struct Process {
     foca: Foca<Server, BincodeCodec>,
-    diary: Diary,
+    log: EventLog,
 }
 
 impl Process {
@@ -66,7 +66,7 @@ impl Process {
                     continue;
                 }
             };
-            self.diary.write(now, self.foca.identity().addr(), news);
+            self.log.write(now, self.foca.identity().addr(), news);
         }
     }
 }
@@ -74,7 +74,7 @@ impl Process {
 impl Participant for Process {
     type Recipe = Config;
 
-    fn start(config: &Config, id: Id, seed: u64, now: Instant, diary: Diary) -> Self {
+    fn start(config: &Config, id: Id, seed: u64, now: Instant, log: EventLog) -> Self {
         let setup = Setup {
             identity: Server::new(id),
             config: config.clone(),
@@ -84,7 +84,7 @@ impl Participant for Process {
             seed,
         };
         let foca = Foca::new(setup, now).expect("identity fits in a datagram");
-        Self { foca, diary }
+        Self { foca, log }
     }
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {

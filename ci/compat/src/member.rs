@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 
 use foca_sim::Machine;
-use foca_sim::scenario::{Diary, Id, News, Participant};
+use foca_sim::scenario::{EventLog, Id, News, Participant};
 
 use super::config::configure;
 use super::identity::VersionedId;
@@ -15,7 +15,7 @@ pub(crate) struct Host {
     pub(super) node: Node<VersionedId, PostcardCodec>,
     features: Features,
     seed: u64,
-    diary: Diary,
+    log: EventLog,
 }
 
 /// Converts to this version's `Instant`.
@@ -60,7 +60,7 @@ impl Host {
                 Event::Lost(_) => News::Missed,
                 _ => continue,
             };
-            self.diary.write(now, &self.node.identity().0.addr, news);
+            self.log.write(now, &self.node.identity().0.addr, news);
         }
     }
 }
@@ -73,13 +73,13 @@ impl Participant for Host {
         id: Id,
         seed: u64,
         now: foca_runtime::Instant,
-        diary: Diary,
+        log: EventLog,
     ) -> Self {
         Self {
             node: node(*features, id, seed, convert_instant(now), &[]),
             features: *features,
             seed,
-            diary,
+            log,
         }
     }
 

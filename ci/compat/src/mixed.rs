@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use foca_runtime::Instant;
 use foca_sim::Machine;
-use foca_sim::scenario::{Diary, Id, Participant, number};
+use foca_sim::scenario::{EventLog, Id, Participant, number};
 
 use crate::features::Features;
 use crate::{current, released};
@@ -48,14 +48,14 @@ impl Mixed {
         id: Id,
         seed: u64,
         now: Instant,
-        diary: Diary,
+        log: EventLog,
     ) -> Self {
         match version {
             Version::Released => Self::Released(Box::new(Participant::start(
-                &features, id, seed, now, diary,
+                &features, id, seed, now, log,
             ))),
             Version::Current => Self::Current(Box::new(Participant::start(
-                &features, id, seed, now, diary,
+                &features, id, seed, now, log,
             ))),
         }
     }
@@ -78,9 +78,9 @@ impl Mixed {
 impl Participant for Mixed {
     type Recipe = Features;
 
-    fn start(features: &Features, id: Id, seed: u64, now: Instant, diary: Diary) -> Self {
+    fn start(features: &Features, id: Id, seed: u64, now: Instant, log: EventLog) -> Self {
         let number = number(&id.addr).expect("an address of the simulator");
-        Self::new(Version::for_member(number), *features, id, seed, now, diary)
+        Self::new(Version::for_member(number), *features, id, seed, now, log)
     }
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {

@@ -7,14 +7,14 @@ use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Instant, Member, NoBroadcasts, Setup};
 
 use super::identity::Id;
-use super::participant::{Diary, News, Participant};
+use super::participant::{EventLog, News, Participant};
 use crate::Machine;
 
 /// A [`Participant`] that runs the `foca-core` protocol without a runtime.
 #[doc(alias = "CoreMember")]
 pub struct Ours {
     foca: Foca<Id, PostcardCodec>,
-    diary: Diary,
+    log: EventLog,
 }
 
 impl fmt::Debug for Ours {
@@ -35,7 +35,7 @@ impl Ours {
     fn record_events(&mut self, now: Instant) {
         while let Some(event) = self.foca.poll_event() {
             if let Some(news) = news(event) {
-                self.diary.write(now, &self.foca.identity().addr, news);
+                self.log.write(now, &self.foca.identity().addr, news);
             }
         }
     }
@@ -47,7 +47,7 @@ impl Participant for Ours {
     /// # Panics
     ///
     /// Panics if the identity does not fit in a datagram, which config validation rules out.
-    fn start(config: &Config, id: Id, seed: u64, now: Instant, diary: Diary) -> Self {
+    fn start(config: &Config, id: Id, seed: u64, now: Instant, log: EventLog) -> Self {
         let setup = Setup {
             identity: id,
             config: config.clone(),
@@ -60,7 +60,7 @@ impl Participant for Ours {
             Ok(foca) => foca,
             Err(error) => panic!("invalid configuration: {error}"),
         };
-        Self { foca, diary }
+        Self { foca, log }
     }
 
     fn expect_refusals(&mut self) {

@@ -11,7 +11,7 @@ use rand_chacha::rand_core::SeedableRng as _;
 use super::error::ScenarioError;
 use super::fast_preset;
 use super::identity::Id;
-use super::participant::{Diary, News, Participant};
+use super::participant::{EventLog, News, Participant};
 use super::schema::{Preset, Scenario};
 use crate::{Machine, peers};
 
@@ -19,7 +19,7 @@ use crate::{Machine, peers};
 #[derive(Debug)]
 pub struct Published {
     member: peers::Published<Id>,
-    diary: Diary,
+    log: EventLog,
 }
 
 impl Published {
@@ -27,7 +27,7 @@ impl Published {
         while let Some(notification) = self.member.poll_notification() {
             if let Some(news) = news(notification) {
                 let observer = self.member.foca().identity().addr;
-                self.diary.write(now, &observer, news);
+                self.log.write(now, &observer, news);
             }
         }
     }
@@ -36,12 +36,12 @@ impl Published {
 impl Participant for Published {
     type Recipe = Config;
 
-    fn start(config: &Config, id: Id, seed: u64, _: Instant, diary: Diary) -> Self {
+    fn start(config: &Config, id: Id, seed: u64, _: Instant, log: EventLog) -> Self {
         let random = ChaCha8Rng::seed_from_u64(seed);
         let foca = Foca::new(id, config.clone(), random, PostcardCodec);
         Self {
             member: peers::Published::new(foca),
-            diary,
+            log,
         }
     }
 

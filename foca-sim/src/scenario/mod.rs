@@ -5,6 +5,7 @@
 //! [`summarise`].
 
 mod builtin;
+mod compat;
 mod core_member;
 mod duration;
 mod error;
@@ -25,6 +26,7 @@ mod summary;
 mod validate;
 
 pub use builtin::SHIPPED;
+pub use compat::*;
 pub use core_member::Ours;
 pub use duration::{Span, SpanError};
 pub use error::ScenarioError;
@@ -33,9 +35,9 @@ pub use foca2_member::Published;
 pub use identity::{Id, NUMBERS_MAX, address, number};
 pub use measure::{Detection, Newcomer, Tallies};
 pub use network::{AccessSpec, Between, BurstsSpec, LinkSpec, NetworkSpec, Place};
-pub use participant::{Diary, News, Participant, Report};
+pub use participant::{EventLog, News, Participant, Report};
 pub use run::{Counted, Outcome, Progress, Sample, System, run, run_counted, run_members};
-pub use runtime_member::{Around, Deployed, Recipe};
+pub use runtime_member::{Recipe, RuntimeLayer, RuntimeMember};
 pub use schema::{
     Direction, Fault, Generation, Kind, MEMBERS_MAX, Pick, Preset, Scenario, Selection, Start,
     WireKind,

@@ -14,8 +14,8 @@ pub trait Participant: Machine<Addr = SocketAddr> + Sized {
     /// The configuration type, shared by all members of a cluster.
     type Recipe;
 
-    /// Starts a member that has no peers yet and reports its membership events to `diary`.
-    fn start(recipe: &Self::Recipe, id: Id, seed: u64, now: Instant, diary: Diary) -> Self;
+    /// Starts a member that has no peers yet and reports its membership events to `log`.
+    fn start(recipe: &Self::Recipe, id: Id, seed: u64, now: Instant, log: EventLog) -> Self;
 
     /// Sends a join request to the member at `to`.
     fn announce(&mut self, now: Instant, to: SocketAddr);
@@ -84,10 +84,9 @@ pub struct Report {
 
 /// A chronological log of the membership events of all members. Clones share the same log.
 #[derive(Clone, Debug, Default)]
-#[doc(alias = "EventLog")]
-pub struct Diary(Rc<RefCell<Vec<Report>>>);
+pub struct EventLog(Rc<RefCell<Vec<Report>>>);
 
-impl Diary {
+impl EventLog {
     /// Appends an event seen by the member at `observer`.
     pub fn write(&self, at: Instant, observer: &SocketAddr, news: News) {
         if let Some(observer) = number(observer) {

@@ -9,14 +9,13 @@ use foca_runtime::{NodeConfig, PostcardCodec};
 
 use super::core_member::news;
 use super::identity::Id;
-use super::participant::{Diary, Participant};
+use super::participant::{EventLog, Participant};
 use crate::Machine;
 use crate::levels::{DriverMachine, Level};
 
-/// The runtime layer that wraps the protocol in a [`Deployed`] member.
+/// The runtime layer that wraps the protocol in a [`RuntimeMember`] member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[doc(alias = "RuntimeLayer")]
-pub enum Around {
+pub enum RuntimeLayer {
     /// A `foca_runtime::protocol::Node`. Its seed list is empty, because the scenario runner retries joins
     /// itself.
     Node,
@@ -25,26 +24,26 @@ pub enum Around {
 }
 
 /// A [`Participant`] backed by a `foca-runtime` node or driver.
-#[doc(alias = "RuntimeMember")]
-pub struct Deployed {
+pub struct RuntimeMember {
     recipe: Recipe,
     seed: u64,
     level: Level<Id, PostcardCodec>,
-    diary: Diary,
+    log: EventLog,
 }
 
-/// The configuration of [`Deployed`] members.
+/// The configuration of [`RuntimeMember`] members.
 #[derive(Clone, Debug)]
 pub struct Recipe {
     /// The protocol configuration.
     pub config: Config,
     /// Whether to run a node or a full driver.
-    pub around: Around,
+    #[doc(alias = "layer")]
+    pub around: RuntimeLayer,
 }
 
-impl fmt::Debug for Deployed {
+impl fmt::Debug for RuntimeMember {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Deployed")
+        f.debug_struct("RuntimeMember")
             .field("identity", &self.identity())
             .field("around", &self.recipe.around)
             .finish_non_exhaustive()
@@ -61,11 +60,11 @@ impl Recipe {
             .random_seed(seed)
             .saved(knows.iter().map(|id| Member::alive(*id)));
         let level = match self.around {
-            Around::Node => Node::new(config, now).map(|mut node| {
+            RuntimeLayer::Node => Node::new(config, now).map(|mut node| {
                 node.expect_refusals();
                 Level::Node(node)
             }),
-            Around::Driver => DriverMachine::start(config, now).map(Level::Driver),
+            RuntimeLayer::Driver => DriverMachine::start(config, now).map(Level::Driver),
         };
         match level {
             Ok(level) => level,
@@ -74,25 +73,25 @@ impl Recipe {
     }
 }
 
-impl Deployed {
+impl RuntimeMember {
     fn record_events(&mut self, now: Instant) {
         while let Some(event) = self.level.poll_event() {
             if let Some(news) = news(event) {
-                self.diary.write(now, &self.level.identity().addr, news);
+                self.log.write(now, &self.level.identity().addr, news);
             }
         }
     }
 }
 
-impl Participant for Deployed {
+impl Participant for RuntimeMember {
     type Recipe = Recipe;
 
-    fn start(recipe: &Recipe, id: Id, seed: u64, now: Instant, diary: Diary) -> Self {
+    fn start(recipe: &Recipe, id: Id, seed: u64, now: Instant, log: EventLog) -> Self {
         Self {
             recipe: recipe.clone(),
             seed,
             level: recipe.make(id, seed, now, &[]),
-            diary,
+            log,
         }
     }
 
@@ -135,7 +134,7 @@ impl Participant for Deployed {
     }
 }
 
-impl Machine for Deployed {
+impl Machine for RuntimeMember {
     type Addr = SocketAddr;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {

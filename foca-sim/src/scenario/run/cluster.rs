@@ -11,7 +11,7 @@ use super::traffic::Traffic;
 use crate::Network;
 use crate::scenario::identity::{Id, address};
 use crate::scenario::measure::Recorder;
-use crate::scenario::participant::{Diary, News, Participant, Report};
+use crate::scenario::participant::{EventLog, News, Participant, Report};
 use crate::scenario::schema::{Fault, Scenario};
 use foca_sim_network::random::Dice;
 
@@ -25,7 +25,7 @@ pub(super) struct Cluster<'a, P: Participant> {
     pub(super) rng: Dice,
     recipe: &'a P::Recipe,
     seed: u64,
-    diary: Diary,
+    log: EventLog,
     reports: Vec<Report>,
     /// Number of processes started so far, per member.
     processes: Vec<u64>,
@@ -54,7 +54,7 @@ impl<'a, P: Participant> Cluster<'a, P> {
             rng: Dice::new(seeds::for_faults(seed)),
             recipe,
             seed,
-            diary: Diary::default(),
+            log: EventLog::default(),
             reports: Vec::new(),
             processes: vec![0; members_max],
             numbered: 0,
@@ -84,7 +84,7 @@ impl<'a, P: Participant> Cluster<'a, P> {
         };
         self.processes[member] += 1;
         let seed = seeds::for_process(self.seed, member, self.processes[member]);
-        let mut participant = P::start(self.recipe, id, seed, now, self.diary.clone());
+        let mut participant = P::start(self.recipe, id, seed, now, self.log.clone());
         let mut faults = self.scenario.faults.iter();
         if faults.any(Fault::spares_host) {
             participant.expect_refusals();
@@ -201,7 +201,7 @@ impl<'a, P: Participant> Cluster<'a, P> {
     /// Passes the members' pending events to the recorder.
     pub(super) fn read_reports(&mut self) {
         let mut reports = std::mem::take(&mut self.reports);
-        self.diary.move_to(&mut reports);
+        self.log.move_to(&mut reports);
         for mut report in reports.drain(..) {
             // Convert from the member's own clock to network time.
             let ahead = self.network.clock_ahead(&address(report.observer));

@@ -11,7 +11,7 @@ use crate::Network;
 use crate::scenario::core_member::Ours;
 use crate::scenario::error::ScenarioError;
 use crate::scenario::participant::Participant;
-use crate::scenario::runtime_member::{Around, Deployed, Recipe};
+use crate::scenario::runtime_member::{Recipe, RuntimeLayer, RuntimeMember};
 use crate::scenario::schema::{Scenario, Start};
 use crate::scenario::validate::joining;
 
@@ -59,21 +59,21 @@ pub fn run_counted(
     scenario.validate()?;
     match system {
         System::Ours => count_members::<Ours>(scenario, &scenario.config()?, seed, progress),
-        System::Nodes => run_deployed(scenario, Around::Node, seed, progress),
-        System::Drivers => run_deployed(scenario, Around::Driver, seed, progress),
+        System::Nodes => run_deployed(scenario, RuntimeLayer::Node, seed, progress),
+        System::Drivers => run_deployed(scenario, RuntimeLayer::Driver, seed, progress),
         System::Published => run_published(scenario, seed, progress),
     }
 }
 
 fn run_deployed(
     scenario: &Scenario,
-    around: Around,
+    around: RuntimeLayer,
     seed: u64,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Counted, ScenarioError> {
     let config = scenario.config()?;
     let recipe = Recipe { config, around };
-    count_members::<Deployed>(scenario, &recipe, seed, progress)
+    count_members::<RuntimeMember>(scenario, &recipe, seed, progress)
 }
 
 #[cfg(feature = "peers")]
