@@ -92,11 +92,11 @@ pub struct MetaSettings {
     /// `spread_bytes_per_second`, because a member can be the source of a change for several peers.
     #[doc(alias = "responses_bytes_per_second")]
     pub answers_bytes_per_second: NonZeroU32,
-    /// Maximum total size of the stored metadata and events, in bytes. Defaults to 67,108,864 (64
-    /// MiB).
+    /// Maximum total size of the stored metadata, in bytes. Defaults to 67,108,864 (64 MiB).
     ///
     /// Beyond that, new metadata is rejected and counted in `values_refused`. Recent patches and
-    /// partly sent values can each take a sixteenth more (`patches_evicted`).
+    /// partly sent values can each take a sixteenth more (`patches_evicted`). Events do not count:
+    /// [`EVENTS_MAX`] limits them.
     pub values_bytes_max: usize,
     /// How long to hold back an event so that earlier ones can arrive, which gives all members the
     /// same delivery order. Defaults to zero: events are delivered on arrival.

@@ -61,7 +61,8 @@ pub(crate) struct Store<I> {
     values: usize,
     /// The number of those whose owner is known to support patches.
     patchable: usize,
-    /// Bytes of memory used by all stored values and events, including the overhead of each.
+    /// Bytes of memory used by all stored values, including the overhead of each. Events are limited
+    /// by their number instead.
     bytes: usize,
     pub(crate) bytes_max: usize,
     /// The size in bytes at which a metadata value was most recently rejected for lack of space.
@@ -69,9 +70,12 @@ pub(crate) struct Store<I> {
 }
 
 impl<I> Store<I> {
-    /// Returns the bytes of memory used to store a value or event with `len` bytes of payload.
-    const fn cost(len: usize) -> usize {
-        len + size_of::<Item<I>>() + size_of::<(Key, Slot)>()
+    /// Returns the bytes that count against `bytes_max` for an item with `len` bytes of payload.
+    const fn cost(key: Key, len: usize) -> usize {
+        match is_event(key) {
+            true => 0,
+            false => len + size_of::<Item<I>>() + size_of::<(Key, Slot)>(),
+        }
     }
 
     pub(crate) fn new(reconciliation_key: u64, bytes_max: usize) -> Self {
@@ -97,8 +101,8 @@ impl<I> Store<I> {
     /// inactive or unknown members if necessary.
     pub(crate) fn make_room(&mut self, key: Key, len: usize) -> bool {
         let fits = |store: &Self| {
-            let replaced = store.any(key).map(|item| Self::cost(item.bytes.len()));
-            store.bytes + Self::cost(len) - replaced.unwrap_or(0) <= store.bytes_max
+            let replaced = store.any(key).map(|item| Self::cost(key, item.bytes.len()));
+            store.bytes + Self::cost(key, len) - replaced.unwrap_or(0) <= store.bytes_max
         };
         if !fits(self) {
             self.prune_hidden(|_| false);
@@ -195,7 +199,7 @@ impl<I> Store<I> {
     /// Inserts or replaces a value or event. It is hidden from peers until `set_visible` is called.
     pub(crate) fn insert(&mut self, key: Key, item: Item<I>) {
         self.remove(key);
-        self.bytes += Self::cost(item.bytes.len());
+        self.bytes += Self::cost(key, item.bytes.len());
         let slot = Slot {
             index: self.items.insert(item),
             is_visible: false,
@@ -206,7 +210,7 @@ impl<I> Store<I> {
     pub(crate) fn remove(&mut self, key: Key) {
         self.set_visible(key, false);
         if let Some(slot) = self.slots.remove(&key) {
-            self.bytes -= Self::cost(self.items.remove(slot.index).bytes.len());
+            self.bytes -= Self::cost(key, self.items.remove(slot.index).bytes.len());
         }
     }
 
@@ -301,8 +305,8 @@ mod tests {
             let sum = |range| digests(range).fold(0, u32::wrapping_add);
             prop_assert_eq!(store.list(Range::ALL).count(), store.visible());
             prop_assert_eq!(store.has_hidden(), store.visible() < store.slots.len());
-            let items = store.slots.values().map(|slot| store.items.get(slot.index));
-            let bytes = items.map(|item| Store::<u8>::cost(item.bytes.len()));
+            let items = store.slots.iter().map(|(key, slot)| (*key, store.items.get(slot.index)));
+            let bytes = items.map(|(key, item)| Store::<u8>::cost(key, item.bytes.len()));
             prop_assert_eq!(bytes.sum::<usize>(), store.bytes());
             for bits in [0, 3, 8, 12] {
                 for part in 0..1 << bits {

@@ -54,7 +54,7 @@ impl RateLimit {
         };
         // Each member has at most one change in the queue. A longer backlog comes from peers with a
         // higher limit, and would outlast their changes.
-        let longest = self.time_for(store.bytes() + store.visible() * CHANGE_BYTES);
+        let longest = self.time_for(store.bytes() + store.values() * CHANGE_BYTES);
         let backlog = self.backlog_until.duration_since(now).min(longest);
         self.backlog_until = now + backlog + self.time_for(cost);
         cost

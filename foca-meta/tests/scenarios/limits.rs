@@ -45,6 +45,29 @@ fn values_beyond_the_limit_are_rejected() {
 
 /// Rule: META-11
 #[test]
+fn events_do_not_take_the_room_of_values() {
+    let mut network = cluster(3, 1);
+    let mut settings = MetaSettings::default();
+    settings.values_bytes_max = 5_000;
+    let now = network.now();
+    let host = Host::with(99, 1, &foca_core::Config::lan(), Some(settings), now);
+    join(&mut network, host, 0);
+    network.with(&addr(0), |host, now| {
+        let meta = host.meta.as_mut().expect("has metadata");
+        for _ in 0..10 {
+            assert_eq!(meta.send_event(now, &[0; 1_000], &host.foca), Ok(()));
+        }
+    });
+    network.run_for(seconds(10));
+    set(&mut network, 1, &[1; 1_000]);
+    network.run_for(seconds(10));
+    let host = network.machine(&addr(99)).expect("a member");
+    assert_eq!(host.received.len(), 10);
+    assert_eq!(host.get(1), Some(&[1; 1_000][..]));
+}
+
+/// Rule: META-11
+#[test]
 fn responses_are_rate_limited() {
     let mut network = cluster(30, 2);
     for n in 0..30 {
