@@ -29,8 +29,7 @@ foca_core::counters! {
         pub answers_limited: u64,
         /// User events received or sent by this node.
         pub events_learnt: u64,
-        /// User events lost because they were offered after a later event had been evicted, or
-        /// because 512 more arrived before the application read them. Each counts once.
+        /// User events lost because 512 more arrived before the application read them.
         pub events_missed: u64,
         /// User events delivered out of order because they were delayed for longer than
         /// `events_wait`.
@@ -71,5 +70,7 @@ foca_core::counters! {
         pub republications_delayed: u64,
         /// Local metadata changes that peers may ignore, because all version numbers were used.
         pub changes_unversioned: u64,
+        /// Local user events that no peer gets, because 512 more were sent before the node joined.
+        pub events_dropped: u64,
     }
 }

@@ -38,6 +38,7 @@ fn main() -> ExitCode {
     {
         passed &= upgrade::passes(Features::Fast);
         passed &= upgrade::bursts_pass();
+        passed &= upgrade::history_passes();
         passed &= quorum::passes(Features::Fast);
     }
     ExitCode::from(u8::from(!passed))

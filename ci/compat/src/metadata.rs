@@ -30,6 +30,14 @@ impl Host {
         self.node.meta_stats().patches_applied
     }
 
+    /// Returns the number of datagrams sent besides root digests, to which peers with the same
+    /// items do not respond.
+    #[cfg(feature = "fast")]
+    pub(crate) fn repairs(&self) -> u64 {
+        let stats = self.node.meta_stats();
+        stats.datagrams_sent - stats.comparisons
+    }
+
     pub(crate) fn send_event(&mut self, now: foca_runtime::Instant, number: u8) {
         let sent = self.node.send_event(convert_instant(now), &number);
         sent.expect("an idle cluster accepts a burst");

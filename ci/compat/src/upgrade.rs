@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_runtime::Instant;
 use foca_sim::Network;
-use foca_sim::scenario::{Diary, Id, News, Participant, address};
+use foca_sim::scenario::{EventLog, Id, News, Participant, address};
 
 use crate::features::Features;
 use crate::mixed::{Mixed, Version, either};
@@ -54,6 +54,50 @@ pub(crate) fn bursts_pass() -> bool {
     mixed <= released
 }
 
+/// Returns whether the event of two members that restarted apart from an old, mixed cluster reaches
+/// the current members once, and whether all members then hold the same items.
+#[cfg(feature = "fast")]
+pub(crate) fn history_passes() -> bool {
+    let mut cluster = Cluster::new(Features::Metadata, 1);
+    (0..MEMBERS).for_each(|n| cluster.start(Id::new(n), Version::for_member(n), 0));
+    cluster.change_tags(10);
+    for _ in 0..60 {
+        cluster.for_each(|member, _, now| either!(member, host => host.send_event(now, 0)));
+        cluster.network.run_for(Duration::from_secs(1));
+        cluster.for_each(|member, _, _| drop(either!(member, host => host.received())));
+    }
+    let apart = [1, 3].map(address);
+    let is_cut = move |from: &_, to: &_| apart.contains(from) != apart.contains(to);
+    cluster.network.partition(is_cut);
+    for n in [1, 3] {
+        let next = Id::new(n).next().expect("another generation");
+        cluster.network.remove(&next.addr);
+        cluster.start(next, Version::Current, 1);
+    }
+    let send = |member: &mut Mixed, now| either!(member, host => host.send_event(now, 1));
+    cluster.network.with(&apart[0], send);
+    cluster.network.run_for(Duration::from_secs(20));
+    cluster.network.heal();
+
+    let repairs = [120, 60].map(|seconds| {
+        cluster.network.run_for(Duration::from_secs(seconds));
+        let members = cluster.network.machines().map(|(_, member)| member);
+        let repairs = members.map(|member| either!(member, host => host.repairs()));
+        repairs.sum::<u64>()
+    });
+    let mut lacking = 0;
+    cluster.for_each(|member, _, _| {
+        if let Mixed::Current(host) = member {
+            lacking += usize::from(host.received().iter().filter(|it| **it == [1]).count() != 1);
+        }
+    });
+    let late_repairs = repairs[1] - repairs[0];
+    let holds = lacking == 0 && late_repairs == 0;
+    let verdict = if holds { "holds" } else { "MISSED" };
+    println!("history: {lacking} members lack the event, {late_repairs} late repairs: {verdict}");
+    holds
+}
+
 fn run(features: Features, seed: u64) -> Result<(), String> {
     let mut cluster = Cluster::new(features, seed);
     for n in 0..MEMBERS {
@@ -97,7 +141,7 @@ struct Cluster {
     features: Features,
     /// The random seed of the most recently started member.
     started: u64,
-    diary: Diary,
+    log: EventLog,
 }
 
 impl Cluster {
@@ -106,14 +150,14 @@ impl Cluster {
             network: Network::new(seed),
             features,
             started: seed * 1_000,
-            diary: Diary::default(),
+            log: EventLog::default(),
         }
     }
 
     fn start(&mut self, id: Id, version: Version, seed: usize) {
         self.started += 1;
-        let (now, diary) = (self.network.now(), self.diary.clone());
-        let member = Mixed::new(version, self.features, id, self.started, now, diary);
+        let (now, log) = (self.network.now(), self.log.clone());
+        let member = Mixed::new(version, self.features, id, self.started, now, log);
         self.network.insert(id.addr, member);
         let join = |member: &mut Mixed, now| member.announce(now, address(seed));
         self.network.with(&id.addr, join);
@@ -303,7 +347,7 @@ impl Cluster {
     /// Checks that no member was suspected.
     fn check_no_suspicion(&self) -> Result<(), String> {
         let mut reports = Vec::new();
-        self.diary.move_to(&mut reports);
+        self.log.move_to(&mut reports);
         let is_suspicion =
             |news| !matches!(news, News::Up(_) | News::Left(_) | News::Renamed { .. });
         if let Some(report) = reports.iter().find(|report| is_suspicion(report.news)) {

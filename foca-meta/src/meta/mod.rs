@@ -164,6 +164,11 @@ impl<I: Identity> Meta<I> {
             room: extension.room,
             supports_patches: entries.iter().any(Entry::shows_patch_support),
         };
+        // We ignore this peer's events until our clock has caught up, and each response is a step.
+        if !self.events.log.is_plausible(clock) {
+            self.outbox
+                .push(&from, Message::Check(self.replica.local_key));
+        }
         let store = &mut self.replica.store;
         // A value that came through an older relay does not tell.
         if from.supports_patches && !store.all_support_patches() {
@@ -202,7 +207,10 @@ impl<I: Identity> Meta<I> {
         let (events, queries) = (&mut self.events, &mut self.queries);
         match entry {
             Entry::Sums { range, sums } => {
-                if let (Range::ALL, &[root_digest]) = (range, &sums[..]) {
+                // A peer with the same items as ours has lost no response.
+                if let (Range::ALL, &[root_digest]) = (range, &sums[..])
+                    && root_digest != replica.store.sum(Range::ALL)
+                {
                     self.mtu.on_round(now, from, root_digest);
                 }
                 for (number, sum) in sums.iter().enumerate() {
@@ -217,10 +225,10 @@ impl<I: Identity> Meta<I> {
             Entry::News(version) | Entry::Have(version) => {
                 self.flush
                     .on_version(now, &from.id, version, replica, events);
-                if is_event(version.key) && !events.log.admit(version.version, version.key) {
-                    return;
-                }
                 let is_gossip = matches!(entry, Entry::News(_));
+                if is_event(version.key) {
+                    return events.on_version(from, version, is_gossip, replica);
+                }
                 let is_outdated = if version.key == replica.local_key {
                     self.values.supersede(now, version, replica);
                     let ours = replica.local_value();
@@ -274,7 +282,7 @@ impl<I: Identity> Meta<I> {
         self.events.publish(now, is_leaving, replica, foca);
         self.events.log.handle_timeout(now);
         replica.handle_timeout(now, self.events.needs_clock(), outbox, foca);
-        self.events.evict(now, replica);
+        self.events.evict(now, replica, foca.codec());
         if self.flush.due() <= now {
             // Hold back new metadata, or a constantly changing value would never finish flushing.
             self.values.is_frozen = true;
@@ -383,7 +391,7 @@ impl<I: Identity> Meta<I> {
         let first = batch.messages.front().copied();
         let sent = foca.send_extension(now, id, *echo, &mut out[..room], |codec, out| {
             let mut builder = DatagramBuilder {
-                now: now + self.events.suspended,
+                now: self.events.boot_time(now),
                 clock: self.events.log.clock(),
                 store: &self.replica.store,
                 codec,

@@ -8,6 +8,7 @@ use foca_core::Instant;
 
 use crate::config::EVENTS_MAX;
 use crate::store::key::Key;
+use crate::user_events::evicted::{Evicted, OrderKey, Time};
 
 /// Maximum amount by which one datagram can advance the Lamport clock, once that clock is
 /// synchronized with the cluster. This limits the damage from a faulty peer.
@@ -15,13 +16,7 @@ const JUMP_MAX: i64 = 1 << 20;
 
 /// Maximum number of stored events, including those beyond the latest [`EVENTS_MAX`] that are still
 /// spreading. It has room for all pending events of 100 members.
-const RETAINED_MAX: usize = 8_192;
-
-/// A Lamport time, extended to 64 bits.
-///
-/// Datagrams carry the low 32 bits, which are compared with wrapping arithmetic. Wrapping means
-/// that there is no maximum time, so a faulty peer cannot stop all clocks by sending one.
-type Time = u64;
+pub(super) const RETAINED_MAX: usize = 8_192;
 
 /// The initial Lamport clock of a node. Its low 32 bits, which peers see, are 0. It starts high in
 /// the 64-bit range so that earlier times from peers do not underflow.
@@ -40,9 +35,6 @@ pub struct UserEvent<I> {
     pub bytes: Arc<[u8]>,
 }
 
-/// The sort key of an event, which defines the same total order on all members.
-type OrderKey = (Time, Key);
-
 /// The Lamport clock, the set of recent events, and the queue of events to deliver.
 pub(crate) struct EventLog<I> {
     /// The latest Lamport time seen.
@@ -54,15 +46,7 @@ pub(crate) struct EventLog<I> {
     /// yet synchronized with the cluster.
     jump: i64,
     known: BTreeSet<OrderKey>,
-    /// The newest event evicted from the deduplication set. Events up to this one in Lamport order
-    /// are rejected as too old.
-    last_evicted: OrderKey,
-    /// The latest events that were evicted or rejected. A lagging peer still offers them, which is
-    /// no further loss.
-    too_old: BTreeSet<OrderKey>,
-    /// Events up to this one may have been delivered and forgotten, or may predate this node's
-    /// start. They do not count as missed.
-    last_uncounted: OrderKey,
+    pub(super) evicted: Evicted,
     /// How long events are held back.
     wait: Duration,
     /// Events held back so that earlier ones can overtake them, with their delivery deadlines.
@@ -70,20 +54,18 @@ pub(crate) struct EventLog<I> {
     delivered: OrderKey,
     pub(crate) late: u64,
     ready: VecDeque<UserEvent<I>>,
-    /// The number of events that came too late, or that the application did not read in time.
+    /// The number of events that the application did not read in time.
     pub(crate) missed: u64,
 }
 
 impl<I> EventLog<I> {
-    pub(crate) const fn new(wait: Duration) -> Self {
+    pub(crate) fn new(wait: Duration) -> Self {
         Self {
             clock: FIRST,
             is_synced: false,
             jump: JUMP_MAX,
             known: BTreeSet::new(),
-            last_evicted: (0, 0),
-            too_old: BTreeSet::new(),
-            last_uncounted: (0, 0),
+            evicted: Evicted::default(),
             wait,
             held_back: BTreeMap::new(),
             delivered: (0, 0),
@@ -132,56 +114,36 @@ impl<I> EventLog<I> {
         self.clock += 1;
     }
 
-    /// Returns whether an event that a peer offers is recent enough to be accepted. If not, and the
-    /// event is new to this node, counts it as missed.
-    pub(crate) fn admit(&mut self, time: u32, key: Key) -> bool {
-        let order = (self.time(time), key);
-        if order > self.last_evicted {
-            return true;
-        }
-        if order > self.last_uncounted && !self.too_old.contains(&order) {
-            self.missed += 1;
-            self.mark_too_old(order);
-        }
-        false
-    }
-
-    /// Records that an event was sent before this node started.
-    pub(crate) fn on_before_start(&mut self, time: u32, key: Key) {
-        self.last_uncounted = self.last_uncounted.max((self.time(time), key));
-    }
-
-    fn mark_too_old(&mut self, order: OrderKey) {
-        self.too_old.insert(order);
-        if self.too_old.len() > EVENTS_MAX {
-            let forgotten = self.too_old.pop_first().unwrap_or_default();
-            self.last_uncounted = self.last_uncounted.max(forgotten);
-        }
+    pub(super) const fn order(&self, time: u32, key: Key) -> OrderKey {
+        (self.time(time), key)
     }
 
     /// Records an event for deduplication.
     pub(crate) fn remember(&mut self, time: u32, key: Key) {
-        let order = (self.time(time), key);
+        let order = self.order(time, key);
         self.clock = self.clock.max(order.0);
         self.known.insert(order);
     }
 
-    /// Evicts the oldest event and returns its key, if it is not among the latest [`EVENTS_MAX`].
+    /// Removes and returns the oldest event, if it is not among the latest [`EVENTS_MAX`].
     /// One that `is_spreading` stays, unless there are more than [`RETAINED_MAX`].
-    pub(crate) fn evict(&mut self, is_spreading: impl FnOnce(Key) -> bool) -> Option<Key> {
+    pub(super) fn evict(&mut self, is_spreading: impl FnOnce(Key) -> bool) -> Option<OrderKey> {
         let (_, key) = *self.known.first()?;
         let len = self.known.len();
         if len <= EVENTS_MAX || len <= RETAINED_MAX && is_spreading(key) {
             return None;
         }
-        self.last_evicted = self.known.pop_first()?;
-        self.mark_too_old(self.last_evicted);
-        Some(key)
+        self.known.pop_first()
     }
 
     /// Returns whether events are retained beyond the latest [`EVENTS_MAX`].
     pub(crate) fn is_overfull(&self) -> bool {
         self.known.len() > EVENTS_MAX
+    }
+
+    /// Returns the event that will be evicted first.
+    pub(super) fn first(&self) -> Option<OrderKey> {
+        self.known.first().copied()
     }
 
     pub(crate) fn keys(&self) -> impl DoubleEndedIterator<Item = Key> {
@@ -190,7 +152,7 @@ impl<I> EventLog<I> {
 
     /// Queues an event for delivery after `wait`, or sooner if a later event becomes due first.
     pub(crate) fn deliver(&mut self, now: Instant, key: Key, event: UserEvent<I>) {
-        let order = (self.time(event.time), key);
+        let order = self.order(event.time, key);
         self.held_back.insert(order, (now + self.wait, event));
         if self.held_back.len() > EVENTS_MAX
             && let Some(mut first) = self.held_back.first_entry()
@@ -228,36 +190,6 @@ impl<I> EventLog<I> {
 
     pub(crate) fn pop(&mut self) -> Option<UserEvent<I>> {
         self.ready.pop_front()
-    }
-}
-
-/// The age of an event, as measured at some instant.
-#[derive(Clone, Copy)]
-// Every stored value has room for an age, and padding would add 16 bytes to each.
-#[repr(Rust, packed)]
-pub(crate) struct Age {
-    millis: u32,
-    measured_at: Instant,
-}
-
-impl Age {
-    pub(crate) const fn new(millis: u32, measured_at: Instant) -> Self {
-        Self {
-            millis,
-            measured_at,
-        }
-    }
-
-    /// Returns how long this node has held the event.
-    pub(crate) fn held(self, now: Instant) -> Duration {
-        now.duration_since(self.measured_at)
-    }
-
-    /// Returns the event's age at `now`, in milliseconds.
-    pub(crate) fn millis_at(self, now: Instant) -> u32 {
-        let elapsed = now.duration_since(self.measured_at).as_millis();
-        self.millis
-            .saturating_add(u32::try_from(elapsed).unwrap_or(u32::MAX))
     }
 }
 
@@ -301,28 +233,6 @@ mod tests {
 
     /// Rule: EVENT-2
     #[test]
-    fn only_certain_losses_are_counted() {
-        let mut events = EventLog::<u8>::new(Duration::ZERO);
-        let receive = |events: &mut EventLog<u8>, times: core::ops::Range<u32>| {
-            for time in times {
-                events.remember(time, 0);
-                events.evict(|_| false);
-            }
-        };
-        events.on_before_start(10, 0);
-        receive(&mut events, 20..600);
-        // From before the start, delivered, and twice the same lost event.
-        for (time, missed) in [(9, 0), (20, 0), (15, 1), (15, 1)] {
-            assert!(!events.admit(time, 0));
-            assert_eq!(events.missed, missed, "{time}");
-        }
-        receive(&mut events, 600..2_000);
-        assert!(!events.admit(20, 0));
-        assert_eq!(events.missed, 1, "delivered and forgotten");
-    }
-
-    /// Rule: EVENT-2
-    #[test]
     fn spreading_events_are_retained_within_a_limit() {
         let mut events = EventLog::<u8>::new(Duration::ZERO);
         for time in 0..10_000 {
@@ -340,8 +250,8 @@ mod tests {
         for number in 0..600_u64 {
             let time = events.clock().wrapping_add(1);
             events.remember(time, 1_000 - number);
-            last_evicted.extend(events.evict(|_| false));
-            assert!(events.admit(time, 1_000 - number), "{number}");
+            last_evicted.extend(events.evict(|_| false).map(|(_, key)| key));
+            assert_eq!(events.keys().next_back(), Some(1_000 - number));
         }
         assert!(last_evicted.into_iter().eq((913..=1_000).rev()));
         assert_eq!(events.clock(), 299);

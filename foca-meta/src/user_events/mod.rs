@@ -1,9 +1,10 @@
 //! User events: publication of this node's, and receipt of its peers'.
 //!
-//! A peer drops an event that is older, by Lamport time, than one that it has evicted. No event is
-//! therefore published until the local clock is synchronized with the cluster, and events are
-//! published no faster than they spread (`window`).
+//! Members evict events in Lamport order. No event is therefore published until the local clock is
+//! synchronized with a peer's, and events are published no faster than they spread (`window`).
 
+pub(crate) mod age;
+mod evicted;
 pub(crate) mod log;
 mod window;
 
@@ -16,21 +17,24 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 use crate::config::{EVENTS_MAX, EVENTS_PENDING_MAX, MetaSettings};
 use crate::error::EventError;
 use crate::gossip::Replica;
+use crate::outbox::Peer;
 use crate::store::Store;
 use crate::store::key::Key;
-use crate::user_events::log::{Age, EventLog, UserEvent};
+use crate::user_events::age::{Age, BootTime};
+use crate::user_events::evicted::Sender;
+use crate::user_events::log::{EventLog, RETAINED_MAX, UserEvent};
 use crate::user_events::window::Window;
-use crate::wire::entry::WireEvent;
+use crate::wire::entry::{Version, WireEvent};
 
 /// Age up to which an event may still be spreading, if the gossip queue fits into one round.
-const SPREAD_MILLIS: u32 = 5_000;
+const SPREAD: Duration = Duration::from_secs(5);
 
 /// How many times as long an event may take to spread while the rate limit drops responses.
 const LIMITED_SLOWDOWN: u32 = 6;
 
 /// Maximum interval between anti-entropy rounds while more than [`EVENTS_MAX`] events are
 /// spreading, so that a member that gossip has missed gets them before they are evicted.
-const REPAIR_INTERVAL: Duration = Duration::from_millis(SPREAD_MILLIS as u64 / 3);
+const REPAIR_INTERVAL: Duration = Duration::from_millis(SPREAD.as_millis() as u64 / 3);
 
 /// Maximum number of waiting local events while more than [`EVENTS_MAX`] are spreading. In a lasting
 /// overload, a longer queue would only delay every event, and a graceful leave.
@@ -42,12 +46,18 @@ pub(crate) struct UserEvents<I> {
     accepted: VecDeque<Instant>,
     /// Local events that wait for a peer's Lamport clock, or for room in the send window.
     drafts: VecDeque<Arc<[u8]>>,
-    /// Events that the application sent before any peer was known, with their ages. They have been
-    /// delivered locally. Peers receive them with a new Lamport time once the clock is synchronized
-    /// with the cluster.
+    /// Local events that were sent without any peer or clock. They have been delivered locally, and
+    /// are published with a new Lamport time once the clock is synchronized.
     backlog: VecDeque<(Age, Arc<[u8]>)>,
     window: Window,
-    started: Instant,
+    /// Until when the events of this node's lifetime count as spreading, because one has arrived
+    /// that precedes the first stored event, in Lamport time or in age. Members that were apart are
+    /// then merging their histories, and one side's could evict the other's before it has spread.
+    merging_until: Instant,
+    /// Until when peers may still offer the events of a burst that this node has evicted. It keeps
+    /// all their names meanwhile, so that it does not fetch them again.
+    burst_until: Instant,
+    started: BootTime,
     /// Total time that the host was suspended. The caller's clock skips this time, but it counts
     /// towards the age of events.
     pub(crate) suspended: Duration,
@@ -61,9 +71,15 @@ impl<I: Identity> UserEvents<I> {
             drafts: VecDeque::new(),
             backlog: VecDeque::new(),
             window: Window::new(settings.answers_bytes_per_second),
-            started: now,
+            merging_until: Instant::ZERO,
+            burst_until: Instant::ZERO,
+            started: BootTime::new(now, Duration::ZERO),
             suspended: Duration::ZERO,
         }
+    }
+
+    pub(crate) fn boot_time(&self, now: Instant) -> BootTime {
+        BootTime::new(now, self.suspended)
     }
 
     /// Returns the number of local events that peers cannot fetch yet.
@@ -116,8 +132,8 @@ impl<I: Identity> UserEvents<I> {
         if self.unpublished() == 0 || self.window.next_check.is_some() {
             return;
         }
-        let since = now + self.suspended;
-        for _ in 0..self.window.room(since, self.log.keys(), replica, foca) {
+        let boot_time = self.boot_time(now);
+        for _ in 0..self.window.room(boot_time, self.log.keys(), replica, foca) {
             self.publish_next(now, replica, foca);
         }
         if self.unpublished() > 0 {
@@ -139,9 +155,13 @@ impl<I: Identity> UserEvents<I> {
                 self.publish_next(now, replica, foca);
             }
         } else if replica.anti_entropy.is_alone(foca.status()) {
-            while !self.drafts.is_empty() {
-                self.deliver_draft(now, replica, foca.codec());
+            while let Some(event) = self.deliver_draft(now, replica, foca.codec()) {
                 self.log.tick();
+                self.backlog.push_back(event);
+                if self.backlog.len() > EVENTS_MAX {
+                    self.backlog.pop_front();
+                    replica.stats.events_dropped += 1;
+                }
             }
         }
     }
@@ -153,61 +173,68 @@ impl<I: Identity> UserEvents<I> {
         replica: &mut Replica<I>,
         foca: &Foca<I, C, B>,
     ) {
-        if self.backlog.is_empty() {
-            self.deliver_draft(now, replica, foca.codec());
-        }
-        let Some((age, bytes)) = self.backlog.pop_front() else {
+        let next = self.backlog.pop_front();
+        let Some((age, bytes)) = next.or_else(|| self.deliver_draft(now, replica, foca.codec()))
+        else {
             return;
         };
-        let since = now + self.suspended;
+        let boot_time = self.boot_time(now);
         let (key, event) = self.next_event(bytes, replica, foca.codec());
         self.log.remember(event.time, key);
         let mut item = replica.store.item(key, event.from, event.time, event.bytes);
-        item.age = Some(Age::new(age.millis_at(since), since));
+        item.age = Some(Age::new(age.millis_at(boot_time), boot_time));
         if replica.anti_entropy.is_alone(foca.status()) {
             item.rounds_left = 0;
         }
         replica.publish(now, key, item);
-        self.evict(now, replica);
+        self.evict(now, replica, foca.codec());
     }
 
-    /// Delivers the oldest draft, if any, locally, and moves it to the backlog.
-    fn deliver_draft(&mut self, now: Instant, replica: &mut Replica<I>, codec: &impl Codec<I>) {
-        let Some(bytes) = self.drafts.pop_front() else {
-            return;
-        };
+    /// Delivers the oldest draft, if any, locally, and returns it with its age.
+    fn deliver_draft(
+        &mut self,
+        now: Instant,
+        replica: &mut Replica<I>,
+        codec: &impl Codec<I>,
+    ) -> Option<(Age, Arc<[u8]>)> {
+        let bytes = self.drafts.pop_front()?;
         let (key, event) = self.next_event(Arc::clone(&bytes), replica, codec);
         self.log.deliver(now, key, event);
         replica.stats.events_learnt += 1;
-        self.backlog
-            .push_back((Age::new(0, now + self.suspended), bytes));
-        if self.backlog.len() > EVENTS_MAX {
-            self.backlog.pop_front();
-        }
+        Some((Age::new(0, self.boot_time(now)), bytes))
     }
 
     /// Evicts the events beyond the latest [`EVENTS_MAX`] that have had time to spread.
-    pub(crate) fn evict(&mut self, now: Instant, replica: &mut Replica<I>) {
-        let since = now + self.suspended;
+    pub(crate) fn evict(&mut self, now: Instant, replica: &mut Replica<I>, codec: &impl Codec<I>) {
+        let boot_time = self.boot_time(now);
         // A long queue slows down every hop, and so does the rate limit.
         let mut slowdown = replica.gossip.rounds_per_pass();
-        if self
-            .window
-            .was_limited(since, Duration::from_millis(SPREAD_MILLIS.into()))
-        {
+        if self.window.was_limited(boot_time, SPREAD) {
             slowdown = slowdown.max(LIMITED_SLOWDOWN);
         }
-        let spread_millis = SPREAD_MILLIS.saturating_mul(slowdown);
-        let is_spreading = |key, store: &Store<I>| {
-            let age = store.get(key).and_then(|event| event.age);
-            age.is_some_and(|age| age.millis_at(since) < spread_millis)
-        };
-        while let Some(key) = self.log.evict(|key| is_spreading(key, &replica.store)) {
+        let uptime = boot_time.since(self.started);
+        let mut spread = SPREAD * slowdown;
+        if now < self.merging_until {
+            // Whatever was sent since this node started may be new to the other side.
+            spread = spread.max(uptime);
+        }
+        let is_spreading =
+            |key, store: &Store<I>| age_of(key, store, boot_time).is_some_and(|age| age < spread);
+        while let Some(order @ (_, key)) = self.log.evict(|key| is_spreading(key, &replica.store)) {
+            if let Some(event) = replica.store.any(key) {
+                let sender = sender(&event.owner, &replica.store, codec);
+                self.log.evicted.insert(order, sender);
+            }
             replica.remove(key);
         }
         if self.log.is_overfull() {
             replica.anti_entropy.schedule(now + REPAIR_INTERVAL);
+            self.burst_until = now + SPREAD * LIMITED_SLOWDOWN;
         }
+        self.log.evicted.truncate(match now < self.burst_until {
+            true => RETAINED_MAX,
+            false => EVENTS_MAX,
+        });
     }
 
     /// Excludes local events from the flush that peers may have evicted, and so cannot acknowledge.
@@ -222,7 +249,7 @@ impl<I: Identity> UserEvents<I> {
 
     /// Records that the rate limit has dropped a response, which slows down local events.
     pub(crate) fn on_response_limited(&mut self, now: Instant) {
-        self.window.limited_at = Some(now + self.suspended);
+        self.window.limited_at = Some(self.boot_time(now));
     }
 
     /// Returns when an event is due for delivery, or may be due for publication.
@@ -244,6 +271,26 @@ impl<I: Identity> UserEvents<I> {
         (key, UserEvent { from, time, bytes })
     }
 
+    /// Handles a peer's report that it holds an event, and requests that event unless it is known.
+    pub(crate) fn on_version(
+        &self,
+        from: &Peer<I>,
+        version: Version,
+        is_gossip: bool,
+        replica: &mut Replica<I>,
+    ) {
+        let order = self.log.order(version.version, version.key);
+        if self.log.evicted.contains(order) {
+            return;
+        }
+        replica.on_version(from, version, is_gossip);
+        // It is probably a duplicate that the peer is about to evict. Retries would delay other
+        // pulls, and a new event is offered again.
+        if self.log.evicted.is_overtaken(order) {
+            replica.pulls.skip_retries(version.key);
+        }
+    }
+
     /// Stores a received event and queues it for gossip. Delivers it to the application unless it
     /// predates this node's start.
     pub(crate) fn receive<C: Codec<I>, B: Broadcasts<I>>(
@@ -260,28 +307,46 @@ impl<I: Identity> UserEvents<I> {
         if !self.log.is_plausible(time) || replica.store.any(key).is_some() {
             return;
         }
-        let since = now + self.suspended;
+        let boot_time = self.boot_time(now);
         let age = Duration::from_millis(event.age.into());
-        let is_before_start = age > since.duration_since(self.started);
-        if is_before_start {
-            self.log.on_before_start(time, key);
+        let is_before_start = age > boot_time.since(self.started);
+        let order = self.log.order(time, key);
+        let evicted = &mut self.log.evicted;
+        if !evicted.is_new(order, sender(&from, &replica.store, foca.codec()))
+            || is_before_start && evicted.is_overtaken(order)
+        {
+            return evicted.reject(key);
         }
-        if !self.log.admit(time, key) {
-            return;
+        if let Some(first) = self.log.first()
+            && (order < first || Some(age) > age_of(first.1, &replica.store, boot_time))
+        {
+            self.merging_until = now + SPREAD;
         }
         replica.stats.events_learnt += 1;
         let bytes: Arc<[u8]> = event.bytes.into();
         let mut item = replica.store.item(key, from.clone(), time, bytes.clone());
-        item.age = Some(Age::new(event.age, since));
+        item.age = Some(Age::new(event.age, boot_time));
         if replica.anti_entropy.is_alone(foca.status()) {
             item.rounds_left = 0;
         }
         replica.store.insert(key, item);
         replica.show(now, key);
         self.log.remember(time, key);
-        self.evict(now, replica);
+        self.evict(now, replica, foca.codec());
         if !is_before_start {
             self.log.deliver(now, key, UserEvent { from, time, bytes });
         }
+    }
+}
+
+fn age_of<I>(key: Key, store: &Store<I>, now: BootTime) -> Option<Duration> {
+    let millis = store.get(key)?.age?.millis_at(now);
+    Some(Duration::from_millis(millis.into()))
+}
+
+fn sender<I: Identity>(id: &I, store: &Store<I>, codec: &impl Codec<I>) -> Sender {
+    Sender {
+        generation: id.generation(),
+        member: store.hashes.member_key(codec, id.addr()),
     }
 }

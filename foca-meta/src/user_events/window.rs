@@ -13,6 +13,7 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 use crate::config::EVENTS_MAX;
 use crate::gossip::Replica;
 use crate::store::key::Key;
+use crate::user_events::age::BootTime;
 
 /// Number of events in flight that all senders share. More would only wait in gossip queues.
 const SHARED_EVENTS: usize = EVENTS_MAX / 4;
@@ -33,7 +34,7 @@ pub(super) struct Window {
     /// When to check the window again, if events are waiting for it.
     pub(super) next_check: Option<Instant>,
     /// When the rate limit most recently dropped a response of this node.
-    pub(super) limited_at: Option<Instant>,
+    pub(super) limited_at: Option<BootTime>,
 }
 
 impl Window {
@@ -49,9 +50,9 @@ impl Window {
     }
 
     /// Returns whether the rate limit has dropped a response within the last `period`.
-    pub(super) fn was_limited(&self, now: Instant, period: Duration) -> bool {
+    pub(super) fn was_limited(&self, now: BootTime, period: Duration) -> bool {
         self.limited_at
-            .is_some_and(|limited| now < limited + period)
+            .is_some_and(|limited| now.since(limited) < period)
     }
 
     /// Schedules the next check, because the window is full.
@@ -62,7 +63,7 @@ impl Window {
     /// Returns how many more events this node may publish, given the stored `events`.
     pub(super) fn room<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
         &self,
-        now: Instant,
+        now: BootTime,
         events: impl Iterator<Item = Key>,
         replica: &Replica<I>,
         foca: &Foca<I, C, B>,

@@ -3,14 +3,14 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
+use foca_core::{Broadcasts, Codec, Foca, Identity};
 
 use crate::outbox::{Message, Peer, Reply};
 use crate::patch::Patches;
 use crate::query::Queries;
 use crate::store::Store;
 use crate::store::key::{Key, is_event, position};
-
+use crate::user_events::age::BootTime;
 use crate::wire::entry::{
     FORMAT, Version, Want, write_event, write_mark, write_sums, write_value, write_version,
     write_want, write_whole,
@@ -30,8 +30,7 @@ const CHANGE_BYTES_MAX: usize = 64;
 /// Encodes queued messages into a datagram, looking up the metadata, events and queries that they
 /// refer to.
 pub(crate) struct DatagramBuilder<'a, I: Identity, C> {
-    /// The current time, including the time that the machine was suspended.
-    pub(crate) now: Instant,
+    pub(crate) now: BootTime,
     pub(crate) clock: u32,
     pub(crate) store: &'a Store<I>,
     pub(crate) codec: &'a C,

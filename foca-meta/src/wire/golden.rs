@@ -13,12 +13,16 @@ use crate::patch::Patches;
 use crate::query::Queries;
 use crate::store::key::{Hashes, is_event};
 use crate::store::{Item, Store};
-use crate::user_events::log::Age;
+use crate::user_events::age::{Age, BootTime};
 use crate::wire::builder::DatagramBuilder;
 use crate::wire::entry::{Entry, Fragment, Version, Want, read};
 use crate::wire::query::{Query, Response};
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
+
+fn start() -> BootTime {
+    BootTime::new(Instant::ZERO, core::time::Duration::ZERO)
+}
 
 fn owner(port: u16) -> SocketAddr {
     SocketAddrV4::new(Ipv4Addr::LOCALHOST, port).into()
@@ -32,7 +36,7 @@ fn item(version: u32, bytes: &[u8], is_event: bool) -> Item<SocketAddr> {
         bytes: bytes.into(),
         rounds_left: 0,
         supports_patches: false,
-        age: is_event.then_some(Age::new(300, Instant::ZERO)),
+        age: is_event.then_some(Age::new(300, start())),
     }
 }
 
@@ -60,7 +64,7 @@ fn build(
     room: usize,
 ) -> (Vec<u8>, VecDeque<Message>) {
     let mut build = DatagramBuilder {
-        now: Instant::ZERO,
+        now: start(),
         clock: 9,
         store,
         codec: &PostcardCodec,
@@ -148,7 +152,7 @@ fn patches_match_the_specification() {
         to.supports_patches = base.is_some();
         let base = base.unwrap_or(0);
         let mut builder = DatagramBuilder {
-            now: Instant::ZERO,
+            now: start(),
             clock: 9,
             store: &store,
             codec: &PostcardCodec,

@@ -12,7 +12,7 @@ use foca_core::{Config, Instant};
 use foca_meta::{EventError, FlushError, Meta, MetaSettings, MetaStats};
 use foca_sim_network::{Link, Network};
 
-use crate::support::{Host, Hosts, addr, insert_converged, join, millis, seconds, value};
+use crate::support::{Host, Hosts, addr, datagram, insert_converged, join, millis, seconds, value};
 
 const STEP: Duration = Duration::from_millis(10);
 
@@ -328,9 +328,9 @@ fn events_from_before_a_start_do_not_count_as_missed() {
     cluster.assert_delivered_within(seconds(10));
 }
 
-/// Rule: EVENT-2
+/// Rule: EVENT-2, EVENT-9
 #[test]
-fn lost_event_counts_once() {
+fn partition_loses_only_the_events_that_their_sender_has_evicted() {
     let mut cluster = Cluster::new(2, Config::lan(), 1);
     cluster.network.partition(|_, _| true);
     cluster.run_for(seconds(20));
@@ -340,8 +340,134 @@ fn lost_event_counts_once() {
     cluster.network.heal();
     cluster.run_for(seconds(60));
     // Member 1 never hears of the events that member 0 has evicted.
-    assert_eq!(cluster.missing(), [3, 600 - 512]);
-    assert!(cluster.stats().map(|stats| stats.events_missed).eq([3, 0]));
+    assert_eq!(cluster.missing(), [0, 600 - 512]);
+}
+
+/// Returns a cluster that has evicted, and forgotten, some of its events.
+fn old_cluster(size: u16, seed: u64) -> Cluster {
+    let mut cluster = Cluster::new(size, Config::lan(), seed);
+    while cluster.accepted.len() < 1_200 {
+        cluster.flood(3, seconds(1));
+    }
+    cluster.assert_delivered_within(seconds(20));
+    cluster
+}
+
+/// Returns whether every member has just found that a peer holds the same items.
+fn are_in_sync(cluster: &mut Cluster) -> bool {
+    let before = cluster.total(|stats| stats.datagrams_sent - stats.comparisons);
+    cluster.run_for(seconds(60));
+    // Equal root digests get no response.
+    cluster.total(|stats| stats.datagrams_sent - stats.comparisons) == before
+}
+
+/// Restarts members 0 and 1, which send events before they meet the others.
+fn restart_apart(size: u16, clock: u32, events: usize, apart: Duration, seed: u64) {
+    let mut cluster = old_cluster(size, seed);
+    for step in 1..=clock >> 20 {
+        for n in 0..size {
+            let advance = datagram(&mut cluster.network, (n + 1) % size, n, |writer| {
+                writer.u8(0)?;
+                writer.varint(step << 20)
+            });
+            cluster.network.inject(&addr(n), &advance);
+        }
+    }
+    while cluster.accepted.len() < 1_800 {
+        cluster.flood(3, seconds(1));
+    }
+    cluster.assert_delivered_within(seconds(20));
+    (0..2).for_each(|n| cluster.stop(n));
+    cluster.run_for(seconds(20));
+    let is_new = |member: &SocketAddr| [addr(0), addr(1)].contains(member);
+    cluster
+        .network
+        .partition(move |from, to| is_new(from) != is_new(to));
+    (0..2).for_each(|n| cluster.start(n, 2));
+    cluster.run_for(seconds(1));
+    for _ in 0..events.div_ceil(50) {
+        cluster.burst(0..2, events.min(50));
+        cluster.run_for(seconds(2));
+    }
+    cluster.run_for(apart);
+    cluster.network.heal();
+    cluster.run_for(seconds(120));
+    let case = format!("{size} members, clock {clock}, {events} events, {apart:?}, seed {seed}");
+    assert_eq!(cluster.missing(), vec![0; size.into()], "{case}");
+    assert!(are_in_sync(&mut cluster), "{case}");
+}
+
+/// Rule: EVENT-9
+#[test]
+fn events_of_members_that_restarted_apart_reach_an_old_cluster() {
+    for (seed, clock) in [(1, 0), (2, 5 << 20)] {
+        for (events, apart) in [(1, 0), (1, 30), (200, 30)] {
+            restart_apart(3, clock, events, seconds(apart), seed);
+        }
+    }
+}
+
+/// Rule: EVENT-9
+#[test]
+#[ignore = "long simulation, which the gate runs"]
+fn history_costs_no_event_at_any_size_or_clock() {
+    let mut random = Random::new(1);
+    for seed in 0..15 {
+        let size = [3, 5, 20][seed as usize % 3];
+        let clock = [0, 5 << 20, 1 << 28, 1 << 30, 3 << 30][seed as usize % 5];
+        let events = [1, 7, 50, 250][seed as usize % 4];
+        restart_apart(size, clock, events, random.within(seconds(20)), seed);
+    }
+    restart_apart(100, 5 << 20, 7, seconds(10), 0);
+}
+
+/// The relay understates the age of the event by the length of its pause.
+/// Rule: EVENT-9
+#[test]
+fn relay_that_was_paused_with_an_event_in_its_socket_causes_no_duplicate() {
+    let mut cluster = old_cluster(4, 1);
+    // Pause member 3 as soon as it has requested the event.
+    cluster.burst(0..1, 1);
+    let has_sent = |cluster: &Cluster| cluster.stats().last().map(|stats| stats.datagrams_sent);
+    let before = has_sent(&cluster);
+    while has_sent(&cluster) == before {
+        cluster.network.run_for(Duration::from_micros(20));
+    }
+    assert_eq!(
+        cluster.with(3, |host, _| host.received.len()),
+        cluster.accepted.len() - 1
+    );
+    cluster.network.pause(&addr(3));
+    cluster.run_for(seconds(1));
+    let paused_at = cluster.accepted.len();
+    while cluster.accepted.len() < paused_at + 1_200 {
+        cluster.flood(3, seconds(1));
+    }
+    cluster.run_for(seconds(30));
+    cluster.network.resume(&addr(3));
+    // This fails on any duplicate.
+    cluster.run_for(seconds(60));
+    assert!(cluster.members[3].1.contains(&(paused_at - 1)));
+    assert!(are_in_sync(&mut cluster));
+}
+
+/// Rule: EVENT-9
+#[test]
+fn old_events_of_a_resumed_member_do_not_delay_new_ones() {
+    let mut cluster = old_cluster(5, 1);
+    cluster.network.pause(&addr(4));
+    while cluster.accepted.len() < 2_500 {
+        cluster.flood(3, seconds(1));
+    }
+    cluster.run_for(seconds(30));
+    cluster.network.resume(&addr(4));
+    cluster.members.pop();
+    cluster.slowest = Duration::ZERO;
+    for _ in 0..300 {
+        cluster.burst(0..1, 1);
+        cluster.run_for(millis(100));
+    }
+    cluster.assert_delivered_within(seconds(1));
 }
 
 /// Rule: EVENT-6

@@ -327,6 +327,22 @@ fn application_that_does_not_read_keeps_the_latest_events() {
     assert_eq!(meta.stats().events_missed, 10);
 }
 
+/// Rule: EVENT-4
+#[test]
+fn events_that_are_dropped_before_a_join_are_counted() {
+    let mut network = cluster(2, 14);
+    let now = network.now();
+    join(&mut network, Host::new(2, 1, now), 2);
+    for number in 0..EVENTS_MAX + 10 {
+        assert_eq!(send(&mut network, 2, &number.to_be_bytes()), Ok(()));
+    }
+    let announced = network.with(&addr(2), |host, now| host.foca.announce(now, &addr(0)));
+    assert_eq!(announced, Some(Ok(())));
+    network.run_for(seconds(30));
+    assert_eq!(received(&network, 0).len(), EVENTS_MAX);
+    assert_eq!(stats(&network, 2).events_dropped, 10);
+}
+
 /// Rule: EVENT-6
 #[test]
 fn full_history_does_not_lower_the_size_of_a_burst() {

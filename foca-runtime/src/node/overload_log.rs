@@ -48,8 +48,8 @@ const LIMITS: [Limit; 8] = [
     },
     Limit {
         counter: |stats| stats.events_missed,
-        warning: "user events are lost, because they took seconds to arrive and 512 later ones (EVENTS_MAX) overtook \
-                  them (events_missed): check the network, or send fewer",
+        warning: "user events are lost, because 512 later ones (EVENTS_MAX) arrived before they were read \
+                  (events_missed): call `poll_user_event` until it returns `None`",
     },
     Limit {
         counter: |stats| stats.values_refused,
