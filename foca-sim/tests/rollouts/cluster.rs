@@ -9,13 +9,16 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use foca_codec::ClusterTag;
 use foca_runtime::crypto::Plaintext;
+use foca_runtime::metadata::UserEvents;
 use foca_runtime::{
     Change, Election, GoneReason, Handle, NodeConfig, NodeId, PostcardCodec, Updates, View,
 };
 use foca_sim::levels::DriverMachine;
 use foca_sim::{Machine as _, Network};
 
+use crate::lamport::clock_datagrams;
 use crate::{guide, log};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
@@ -44,6 +47,13 @@ struct Process {
     handle: Handle,
     updates: Updates,
     election: Election,
+    events: UserEvents<NodeId, usize>,
+    /// The events that were sent since the process started, and have not reached it.
+    missing_events: BTreeSet<usize>,
+    /// The number of events that were sent before it started.
+    earlier_events: usize,
+    /// The owners of some keys, according to this process.
+    owners: Vec<Option<NodeId>>,
     /// Set when the view or the election may have changed. Checking at every step would be slow.
     woken: Arc<WakeFlag>,
     is_leader: bool,
@@ -71,6 +81,7 @@ pub(crate) struct Cluster {
     quorum: usize,
     random_seed: u64,
     started: u64,
+    events_sent: usize,
     /// The broken invariants.
     pub(crate) violations: BTreeSet<String>,
     pub(crate) warnings: BTreeSet<String>,
@@ -90,6 +101,7 @@ impl Cluster {
             quorum,
             random_seed,
             started: 0,
+            events_sent: 0,
             violations: BTreeSet::new(),
             warnings: BTreeSet::new(),
             overlap: Duration::ZERO,
@@ -99,6 +111,68 @@ impl Cluster {
         }
         cluster.run_for(10 * SECOND + STEP * (random_seed * 37 % 100) as u32);
         cluster
+    }
+
+    /// Gives the cluster a history: members that departed before and after `forget_after` ago, a
+    /// high Lamport clock, and more events than members remember.
+    pub(crate) fn age(&mut self) {
+        for host in [1_000, 1_002] {
+            self.start(host, &format!("left-{host}"));
+            self.start(host + 1, &format!("crashed-{host}"));
+            self.wait_until_ready();
+            self.wait_until(|cluster| cluster.missing_events() == 0);
+            self.stop(host);
+            self.kill(host + 1);
+            self.wait_until_ready();
+            self.wait_until(Self::is_converged);
+            // Simulating the probes of that time would take minutes.
+            let addrs = Vec::from_iter(self.processes.keys().copied().map(addr));
+            addrs.iter().for_each(|addr| self.network.pause(addr));
+            self.network.run_for(15 * 3_600 * SECOND);
+            addrs.iter().for_each(|addr| self.network.resume(addr));
+            self.run_for(10 * SECOND);
+        }
+        let [from, to] = [1, 0].map(|host| self.processes[&host].handle.identity());
+        for datagram in clock_datagrams(from, to, ClusterTag::from_name("guide")) {
+            self.network.inject(&addr(0), &datagram);
+        }
+        while self.events_sent < 1_100 {
+            while self.send_event(0) {}
+            self.step();
+        }
+        // Long enough that a graceful leave has none of them to flush.
+        self.run_for(45 * SECOND);
+        assert_eq!(self.missing_events(), 0);
+        self.violations.clear();
+        self.warnings.clear();
+        self.overlap = Duration::ZERO;
+    }
+
+    /// Sends an event, which all running members must get. Returns whether it was accepted.
+    pub(crate) fn send_event(&mut self, host: u16) -> bool {
+        let (handle, event) = (&self.processes[&host].handle, self.events_sent);
+        let is_accepted = command(&mut self.network, host, || handle.send_event(&event)).is_ok();
+        if is_accepted {
+            self.events_sent += 1;
+            for process in self.processes.values_mut() {
+                process.missing_events.insert(event);
+            }
+        }
+        is_accepted
+    }
+
+    pub(crate) fn missing_events(&self) -> usize {
+        let processes = self.processes.values();
+        processes.map(|process| process.missing_events.len()).sum()
+    }
+
+    /// Returns whether all members name the same owner for each key.
+    pub(crate) fn agrees_on_owners(&self) -> bool {
+        BTreeSet::from_iter(self.processes.values().map(|process| &process.owners)).len() == 1
+    }
+
+    pub(crate) fn knows_a_peer(&self, host: u16) -> bool {
+        self.processes[&host].handle.members_count() > 0
     }
 
     pub(crate) fn start(&mut self, host: u16, name: &str) {
@@ -130,6 +204,10 @@ impl Cluster {
             name: name.to_owned(),
             updates: handle.watch(),
             election: election.quorum(self.quorum),
+            events: handle.user_events(),
+            missing_events: BTreeSet::new(),
+            earlier_events: self.events_sent,
+            owners: Vec::new(),
             handle,
             woken: Arc::new(WakeFlag(AtomicBool::new(true))),
             is_leader: false,
@@ -217,13 +295,27 @@ impl Cluster {
         for name in log.lookups {
             self.finish_lookup(&name);
         }
+        let running = Vec::from_iter(self.processes.values().map(|it| Some(it.handle.identity())));
+        let mut newly_ready = Vec::new();
         for (host, process) in &mut self.processes {
             if process.woken.0.swap(false, Ordering::Relaxed) {
+                let was_ready = process.is_ready;
                 let violations = command(&mut self.network, *host, || process.check());
                 self.violations.extend(violations);
+                newly_ready.extend((process.is_ready && !was_ready).then_some(*host));
+            }
+            if process.is_ready
+                && !process.is_leaving
+                && let Some(owner) = process.owners.iter().find(|it| !running.contains(it))
+            {
+                let violation = format!("{host} gives a key to {owner:?}, which is not running");
+                self.violations.insert(violation);
             }
             let faults = process.handle.faults().into_iter();
             self.violations.extend(faults.map(|fault| fault.message));
+        }
+        for host in newly_ready {
+            self.send_event(host);
         }
         if self.leaders() > 1 {
             self.overlap += STEP;
@@ -263,11 +355,13 @@ impl Process {
                 }
             }
         }
-        let view = self.handle.view();
-        let has_owner = |key: u8| guide::owner(&view, &key.to_string()).is_some();
-        if self.is_ready && !(0..16).all(has_owner) {
-            violations.push("a key has no owner".to_owned());
+        while let Poll::Ready(Some(event)) = pin!(self.events.next()).poll(&mut context) {
+            if !self.missing_events.remove(&event.value) && event.value >= self.earlier_events {
+                violations.push(format!("event {} arrived twice", event.value));
+            }
         }
+        let view = self.handle.view();
+        self.owners = Vec::from_iter((0..16).map(|key| guide::owner(&view, &key.to_string())));
         violations
     }
 }

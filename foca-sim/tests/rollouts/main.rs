@@ -3,6 +3,8 @@
 
 mod cluster;
 mod guide;
+#[path = "../../src/check/runtime/lamport.rs"]
+mod lamport;
 mod log;
 mod plans;
 mod seed_restart;

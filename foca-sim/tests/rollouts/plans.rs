@@ -45,6 +45,11 @@ impl Plan {
         }
     }
 
+    /// Returns whether the cluster has a history, as half of those of each size and seed list do.
+    fn is_old(self) -> bool {
+        self.has_quorum == (self.random_seed / 2 % 2 == 1)
+    }
+
     /// The table's exception: that seed is alone for a moment, and leads unless a quorum is set.
     fn restarts_the_only_seed(self) -> bool {
         self.rollout == Rollout::Restart && self.seeds == Seeds::Hosts(1)
@@ -142,6 +147,9 @@ impl Plan {
 
     fn violations(self) -> Vec<String> {
         let mut cluster = Cluster::new(self.size, self.seeds, self.quorum(), self.random_seed);
+        if self.is_old() {
+            cluster.age();
+        }
         self.roll_out(&mut cluster);
         cluster.run_for(10 * SECOND);
         let mut violations = Vec::new();
@@ -158,6 +166,12 @@ impl Plan {
         }
         if !cluster.is_converged() {
             violations.push("the views differ in the end".to_owned());
+        }
+        if !cluster.agrees_on_owners() {
+            violations.push("the owners differ in the end".to_owned());
+        }
+        if cluster.missing_events() > 0 {
+            violations.push(format!("{} events are lost", cluster.missing_events()));
         }
         if cluster.leaders() != usize::from(self.quorum() <= self.size.into()) {
             violations.push(format!("{} members lead in the end", cluster.leaders()));

@@ -1,4 +1,4 @@
-//! Rediscovery of the only seed, which knows of no other member when it restarts.
+//! Rediscovery of seeds, which know of no other member when they restart.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -40,6 +40,23 @@ fn seed_that_left_is_found_as_soon_as_one_that_crashed() {
             "{median:?} after {away:?}"
         );
         assert!(longest <= away + SECOND, "{longest:?} after {away:?}");
+    }
+}
+
+#[test]
+fn event_of_seeds_that_restart_together_reaches_an_old_cluster() {
+    for random_seed in 0..3 {
+        let mut cluster = Cluster::new(3, Seeds::Hosts(2), 1, random_seed);
+        cluster.age();
+        let names = [0, 1].map(|host| cluster.stop(host));
+        cluster.run_for(20 * SECOND);
+        for (host, name) in (0..).zip(names) {
+            cluster.start(host, &name);
+        }
+        cluster.wait_until(|cluster| cluster.knows_a_peer(0));
+        assert!(cluster.send_event(0));
+        cluster.run_for(90 * SECOND);
+        assert_eq!(cluster.missing_events(), 0, "seed {random_seed}");
     }
 }
 

@@ -37,8 +37,8 @@ const BULK_HOLDERS_MAX: usize = 2;
 /// The agent's default timeout for a graceful leave.
 pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long departed members stay listed, which matches the agent's default. No run lasts this
-/// long, so no entry expires during a run.
+/// How long departed members stay listed, which matches the agent's default. Only those of an old
+/// cluster's history are gone for that long.
 const RETENTION: Duration = Duration::from_secs(24 * 3_600);
 
 /// The lifecycle state of a process.

@@ -103,6 +103,9 @@ invariants! {
     /// While one member is faulty, the healthy ones send each other at most eight times as many
     /// datagrams as when the cluster is idle.
     Cost => "cost";
+    /// On a healthy network, an accepted event reaches each running member, however many events
+    /// preceded it.
+    EventDelivery => "event-delivery";
 }
 
 /// A violation of a runtime [`Invariant`].

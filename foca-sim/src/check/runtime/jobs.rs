@@ -20,6 +20,8 @@ pub(super) struct Jobs {
     pub(super) cut_off_from_store: Option<u16>,
     /// The hosts that must lead at every tick, by election.
     pub(super) incumbents: BTreeMap<usize, u16>,
+    /// Once a partition has healed, the candidates that were on each incumbent's side of it.
+    pub(super) sides: BTreeMap<usize, Vec<u16>>,
 }
 
 impl Jobs {
@@ -41,11 +43,22 @@ impl Jobs {
                 cluster.violate(Invariant::Overlap, seen);
             }
             let incumbent = self.incumbents.get(&election);
-            if let Some(incumbent) = incumbent.filter(|host| !leaders.contains(host)) {
+            if let Some(incumbent) = incumbent.filter(|host| !leaders.contains(host))
+                && !self.was_misled(cluster, election, *incumbent)
+            {
                 let seen = format!("{incumbent} stops leading election {election}");
                 cluster.violate(Invariant::Tenure, seen);
             }
         }
+    }
+
+    /// Returns whether the other side of a healed partition has made `leader` list so many of its
+    /// own side as down that it lacked its quorum. The manual makes this one exception to tenure.
+    fn was_misled(&self, cluster: &Cluster<'_>, election: usize, leader: u16) -> bool {
+        let is_listed = |host: &&u16| !cluster.declared_down.contains(&(leader, **host));
+        let quorum = cluster.world.elections[election].quorum;
+        let side = self.sides.get(&election);
+        side.is_some_and(|side| side.iter().filter(is_listed).count() < quorum)
     }
 
     /// Runs a job in the way that the documentation recommends. A process polls its `Election` only

@@ -9,8 +9,10 @@
 mod cluster;
 mod faults;
 mod fenced_store;
+mod history;
 mod invariant;
 mod jobs;
+mod lamport;
 pub mod liveness;
 mod load;
 mod outcome;

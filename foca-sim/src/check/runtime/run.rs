@@ -7,6 +7,7 @@ use foca_core::Instant;
 
 use super::cluster::{Cluster, START_WINDOW};
 use super::faults::Faults;
+use super::history;
 use super::invariant::{Invariant, Violation};
 use super::outcome::Outcome;
 use super::plan::UNRELIABLE;
@@ -57,6 +58,8 @@ pub(super) struct Run<'a> {
     /// Interval at which applications run and invariants are checked.
     pub(super) tick: Duration,
     next_tick: Instant,
+    /// The time from which the plan counts.
+    origin: Instant,
 }
 
 enum Step {
@@ -76,6 +79,7 @@ impl<'a> Run<'a> {
             minority_led_for: None,
             tick,
             next_tick: Instant::ZERO + tick,
+            origin: Instant::ZERO,
         }
     }
 
@@ -88,9 +92,14 @@ impl<'a> Run<'a> {
         );
         cluster.note(line);
         let mut steps = Vec::new();
-        for host in 0..plan.nodes {
-            let at = Duration::from_millis(self.cluster.rng.below(START_WINDOW.as_millis() as u64));
-            steps.push((at, Step::StartMember(host)));
+        if self.cluster.world.is_old {
+            history::live(self);
+            self.origin = self.cluster.now();
+        } else {
+            for host in 0..plan.nodes {
+                let at = self.cluster.rng.below(START_WINDOW.as_millis() as u64);
+                steps.push((Duration::from_millis(at), Step::StartMember(host)));
+            }
         }
         for (position, planned) in plan.faults.iter().enumerate() {
             let end = (planned.at + planned.lasts).min(plan.calm_at);
@@ -99,7 +108,7 @@ impl<'a> Run<'a> {
         }
         steps.sort_by_key(|(at, _)| *at);
         for (at, step) in steps {
-            self.advance_to(Instant::ZERO + at);
+            self.advance_to(self.origin + at);
             let cluster = &mut self.cluster;
             match step {
                 Step::StartMember(host) => cluster.start(host),
@@ -107,9 +116,14 @@ impl<'a> Run<'a> {
                 Step::EndFault(position) => self.faults.end(cluster, &plan.faults[position]),
             }
         }
-        self.advance_to(Instant::ZERO + plan.calm_at);
+        self.advance_to(self.calm_at());
         self.cluster.note("all faults end".to_owned());
         self.cluster.set_link(&Link::default());
+    }
+
+    /// Returns when the random faults end.
+    pub(super) fn calm_at(&self) -> Instant {
+        self.origin + self.cluster.plan.calm_at
     }
 
     /// Runs until views converge and a leader is stable. Returns `false` after recording a
@@ -198,6 +212,12 @@ impl<'a> Run<'a> {
 
     pub(super) fn advance(&mut self, time: Duration) {
         self.advance_to(self.cluster.now() + time);
+    }
+
+    /// Lets time pass without running the applications.
+    pub(super) fn skip(&mut self, time: Duration) {
+        self.cluster.network.run_for(time);
+        self.next_tick = self.cluster.now() + self.tick;
     }
 
     /// Runs until `is_done` returns true or `limit` elapses. Returns `false` on timeout.

@@ -32,7 +32,8 @@ pub(super) struct Workload {
     /// The departed members to remove from all member lists, keyed by the number of the event that
     /// requests the removal.
     forgets: BTreeMap<u64, Arc<MemberView>>,
-    forgotten: BTreeSet<String>,
+    /// The names that may disappear from member lists.
+    pub(super) forgotten: BTreeSet<String>,
     /// Hosts on which the call to leave gracefully returned an error.
     pub(super) failed_leaves: Vec<u16>,
 }

@@ -39,6 +39,8 @@ pub(super) struct World {
     pub(super) regions: u16,
     /// The size of a tag that a member gains when it becomes a candidate.
     pub(super) bulk: usize,
+    /// Whether the cluster has a history when the faults start.
+    pub(super) is_old: bool,
 }
 
 impl World {
@@ -76,6 +78,7 @@ impl World {
                 1
             },
             bulk,
+            is_old: plan.seed % 3 == 1,
         }
     }
 
@@ -118,6 +121,7 @@ impl World {
             ("members-in-no-election", has_outsider),
             ("observers", self.is_observed),
             ("large-values", self.bulk == BULK_MAX),
+            ("old-cluster", self.is_old),
             ("two-regions", self.regions == 2),
             ("three-regions", self.regions == 3),
         ]

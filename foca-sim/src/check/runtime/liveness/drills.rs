@@ -45,6 +45,7 @@ pub(super) fn run(run: &mut Run<'_>, rng: &mut Dice) {
         run.cluster.cover(name);
         run.cluster.rng = Dice::new(rng.below(u64::MAX));
         run.workload.jobs.incumbents.clear();
+        run.workload.jobs.sides.clear();
         drill(run, leader);
     }
     expect_recovery(run);

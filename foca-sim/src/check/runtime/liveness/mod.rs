@@ -11,7 +11,7 @@ mod progress;
 
 use std::time::Duration;
 
-use foca_core::{Config, Instant};
+use foca_core::Config;
 use foca_sim_network::random::Dice;
 
 use super::load::Load;
@@ -76,7 +76,7 @@ fn execute(run: &mut Run<'_>) {
     }
     permanent_faults::end(run);
     // Drills start from a network without delayed datagrams.
-    run.advance_to(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
+    run.advance_to(run.calm_at() + plan.link.reordered_by);
     // Any restarts still pending are for processes that another fault already restarted.
     run.cluster.restarts_pending.clear();
     drills::run(run, &mut rng(2));

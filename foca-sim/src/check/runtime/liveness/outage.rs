@@ -69,8 +69,19 @@ impl Outage {
                 Step::Partition => run
                     .faults
                     .isolate(cluster, PARTITION, self.partitioned.clone()),
-                Step::Heal => run.faults.heal(cluster, PARTITION),
+                Step::Heal => self.heal(run),
             }
+        }
+    }
+
+    fn heal(&self, run: &mut Run<'_>) {
+        let (cluster, jobs) = (&mut run.cluster, &mut run.workload.jobs);
+        run.faults.heal(cluster, PARTITION);
+        cluster.declared_down.clear();
+        for (&index, &leader) in &jobs.incumbents {
+            let mut side = self.healthy_side(cluster, leader);
+            side.retain(|host| cluster.world.elections[index].hosts.contains(host));
+            jobs.sides.insert(index, side);
         }
     }
 
@@ -88,10 +99,16 @@ impl Outage {
         run.cluster.note(format!("{self:?} spares {incumbents:?}"));
     }
 
-    fn spares(&self, cluster: &Cluster<'_>, election: &Electorate, leader: u16) -> bool {
+    /// Returns the hosts that run throughout, and stay connected to `leader`.
+    fn healthy_side(&self, cluster: &Cluster<'_>, leader: u16) -> Vec<u16> {
         let side = |host: &u16| self.partitioned.contains(host);
         let mut near = Vec::from_iter((0..cluster.plan.nodes).filter(|n| side(n) == side(&leader)));
         near.retain(|host| !self.restarted.contains(host) && !self.paused.contains(host));
+        near
+    }
+
+    fn spares(&self, cluster: &Cluster<'_>, election: &Electorate, leader: u16) -> bool {
+        let near = self.healthy_side(cluster, leader);
         let needed = match election.has_majority_quorum() {
             true => election.quorum,
             false if self.partitioned.is_empty() => election.hosts.len(),
@@ -106,8 +123,22 @@ impl Outage {
 mod tests {
     use super::*;
     use crate::check::Selection;
-    use crate::check::runtime::plan;
     use crate::check::runtime::world::World;
+    use crate::check::runtime::{NODES_MAX, liveness, plan};
+
+    /// Both candidates of an election are cut off. After healing, the leader lists the other as down.
+    #[test]
+    fn stale_gossip_after_a_partition_may_interrupt_a_leader() {
+        let selection = Selection {
+            nodes: Some(7),
+            ..Selection::default()
+        };
+        let outcome = liveness::check(&liveness::plan(9_300_047, NODES_MAX, &selection, None));
+        assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
+        let lines = outcome.log.iter().map(|(_, line)| line);
+        let mut healed = lines.skip_while(|line| *line != "Heal");
+        assert!(healed.any(|line| line == "election 1: 3 does not lead"));
+    }
 
     #[test]
     fn only_a_majority_quorum_must_outlast_a_partition() {

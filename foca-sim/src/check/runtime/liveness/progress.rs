@@ -68,7 +68,7 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
     let started = run.cluster.now();
     let faulty = u32::from(plan.nodes) - healthy.len() as u32;
     staleness(run).set_healthy(started, healthy.clone());
-    let calm_at = started.max(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
+    let calm_at = started.max(run.calm_at() + plan.link.reordered_by);
     let tolerance = run.cluster.pause_tolerance;
     let lists_by = calm_at + heals_within(&plan.config, plan.nodes) + tolerance;
     // Each faulty candidate may be first in line once.

@@ -3,12 +3,12 @@
 
 mod cost;
 mod election;
+mod events;
 mod health;
 mod join;
 mod leave;
 mod roster;
 
-use foca_core::Instant;
 use foca_sim_network::random::Dice;
 
 use super::cluster::Cluster;
@@ -51,7 +51,7 @@ pub(super) fn execute(run: &mut Run<'_>) {
     }
     // Drills start from a network without delayed datagrams.
     if plan.link.reordered_per_million > 0 {
-        run.advance_to(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
+        run.advance_to(run.calm_at() + plan.link.reordered_by);
         if !run.recover() {
             return;
         }
@@ -60,11 +60,15 @@ pub(super) fn execute(run: &mut Run<'_>) {
     run.cluster.restarts_pending.clear();
     // Use a separate RNG, so that a shrunk plan runs the same drills.
     let mut rng = Dice::new(plan.seed).aside(u64::MAX);
-    for _ in 0..DRILLS_PER_RUN {
+    let is_old = run.cluster.world.is_old;
+    for number in 0..DRILLS_PER_RUN {
         if restore_cluster(&mut run.cluster) && !run.recover() {
             return;
         }
-        let (name, drill) = draw(&mut rng, &DRILLS);
+        let (name, drill) = match is_old && number == 0 {
+            true => ("restart apart", events::restart_apart as Drill),
+            false => draw(&mut rng, &DRILLS),
+        };
         run.cluster.note(format!("drill: {name}"));
         run.cluster.cover(name);
         run.cluster.rng = Dice::new(rng.below(u64::MAX));
