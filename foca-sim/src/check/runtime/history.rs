@@ -19,8 +19,11 @@ const EVENTS: usize = 1_100;
 /// The first of the hosts that have departed. Plans and drills use lower ones.
 const DEPARTED_HOST: u16 = 1_000;
 
-/// Starts all members, and gives them a history on a healthy network.
+/// Starts all members of an old cluster, and gives them a history on a healthy network.
 pub(super) fn live(run: &mut Run<'_>) {
+    if !run.cluster.world.is_old {
+        return;
+    }
     let plan = run.cluster.plan;
     let is_reliable = std::mem::replace(&mut run.workload.is_reliable, false);
     run.workload.is_busy = false;

@@ -7,7 +7,6 @@ use foca_core::Instant;
 
 use super::cluster::{Cluster, START_WINDOW};
 use super::faults::Faults;
-use super::history;
 use super::invariant::{Invariant, Violation};
 use super::outcome::Outcome;
 use super::plan::UNRELIABLE;
@@ -92,10 +91,8 @@ impl<'a> Run<'a> {
         );
         cluster.note(line);
         let mut steps = Vec::new();
-        if self.cluster.world.is_old {
-            history::live(self);
-            self.origin = self.cluster.now();
-        } else {
+        self.origin = self.cluster.now();
+        if !self.cluster.world.is_old {
             for host in 0..plan.nodes {
                 let at = self.cluster.rng.below(START_WINDOW.as_millis() as u64);
                 steps.push((Duration::from_millis(at), Step::StartMember(host)));

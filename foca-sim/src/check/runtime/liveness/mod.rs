@@ -14,6 +14,7 @@ use std::time::Duration;
 use foca_core::Config;
 use foca_sim_network::random::Dice;
 
+use super::history;
 use super::load::Load;
 use super::outcome::Outcome;
 use super::plan::plan_with;
@@ -68,6 +69,7 @@ fn execute(run: &mut Run<'_>) {
     // Each phase has its own RNG, so that shrinking the random faults does not change the rest.
     let rng = |phase: u64| Dice::new(plan.seed).aside(u64::MAX - 2 - phase);
     configure(run, &mut rng(0));
+    history::live(run);
     run.inject_faults();
     run.workload.changes_roles = false;
     let healthy = permanent_faults::start(run, &mut rng(1));

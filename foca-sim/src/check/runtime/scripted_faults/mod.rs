@@ -12,6 +12,7 @@ mod roster;
 use foca_sim_network::random::Dice;
 
 use super::cluster::Cluster;
+use super::history;
 use super::run::Run;
 use super::world::draw;
 
@@ -44,6 +45,7 @@ const DRILLS: [(&str, Drill); 18] = [
 /// overlapping elections do not guarantee.
 pub(super) fn execute(run: &mut Run<'_>) {
     let plan = run.cluster.plan;
+    history::live(run);
     run.inject_faults();
     run.workload.is_busy = false;
     if run.cluster.world.overlaps() || !run.recover() {
