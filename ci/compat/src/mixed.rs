@@ -51,12 +51,12 @@ impl Mixed {
         log: EventLog,
     ) -> Self {
         match version {
-            Version::Released => Self::Released(Box::new(Participant::start(
-                &features, id, seed, now, log,
-            ))),
-            Version::Current => Self::Current(Box::new(Participant::start(
-                &features, id, seed, now, log,
-            ))),
+            Version::Released => {
+                Self::Released(Box::new(Participant::start(&features, id, seed, now, log)))
+            }
+            Version::Current => {
+                Self::Current(Box::new(Participant::start(&features, id, seed, now, log)))
+            }
         }
     }
 
