@@ -297,7 +297,10 @@ impl Outcome {
             }
             QueryError::Unanswered => (
                 "unanswered",
-                format!("no answer: no handler for query {}", job.name),
+                format!(
+                    "no answer: no handler for query {}, or it was dropped",
+                    job.name
+                ),
             ),
             QueryError::Busy => {
                 let message = format!("no answer: too many concurrent queries{hint}");

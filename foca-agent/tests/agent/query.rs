@@ -28,8 +28,8 @@ fn members_respond_to_queries() {
     assert!(error.starts_with("error: 2 of 2 members did not respond: web"));
     let mut responses: Vec<&str> = responses.lines().collect();
     responses.sort_unstable();
-    let unhandled =
-        ["web1", "web2"].map(|line| format!("{line}: no answer: no handler for query load"));
+    let unhandled = ["web1", "web2"]
+        .map(|line| format!("{line}: no answer: no handler for query load, or it was dropped"));
     assert_eq!(responses, unhandled);
     let unknown = "error: no member has such tags\n".to_owned();
     assert_eq!(cli(&b_socket, "query load role=wbe"), (11, unknown));

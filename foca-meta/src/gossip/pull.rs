@@ -182,13 +182,6 @@ impl<I: Clone + PartialEq> Pulls<I> {
         }
     }
 
-    /// Makes the next request for an item the last one.
-    pub(crate) fn skip_retries(&mut self, key: Key) {
-        if let Some(pull) = self.all.get_mut(&key) {
-            pull.attempts = pull.attempts.max(ATTEMPTS_MAX - 1);
-        }
-    }
-
     /// Schedules a request to a random peer at `due`, for metadata that should exist but was never
     /// announced. Returns `false` if so many values are missing that anti-entropy is cheaper.
     pub(crate) fn add_unannounced(&mut self, key: Key, due: Instant) -> bool {

@@ -157,15 +157,13 @@ impl<I: Identity> Meta<I> {
             self.malformed_sender = Some(extension.from);
             return;
         };
-        self.events.log.observe_clock(clock);
         let from = Peer {
             id: extension.from,
             echo: extension.nonce,
             room: extension.room,
             supports_patches: entries.iter().any(Entry::shows_patch_support),
         };
-        // We ignore this peer's events until our clock has caught up, and each response is a step.
-        if !self.events.log.is_plausible(clock) {
+        if self.events.log.observe_clock(clock) {
             self.outbox
                 .push(&from, Message::Check(self.replica.local_key));
         }
@@ -225,10 +223,10 @@ impl<I: Identity> Meta<I> {
             Entry::News(version) | Entry::Have(version) => {
                 self.flush
                     .on_version(now, &from.id, version, replica, events);
-                let is_gossip = matches!(entry, Entry::News(_));
-                if is_event(version.key) {
-                    return events.on_version(from, version, is_gossip, replica);
+                if is_event(version.key) && events.is_obsolete(version) {
+                    return;
                 }
+                let is_gossip = matches!(entry, Entry::News(_));
                 let is_outdated = if version.key == replica.local_key {
                     self.values.supersede(now, version, replica);
                     let ours = replica.local_value();

@@ -8,11 +8,15 @@ use foca_core::Instant;
 
 use crate::config::EVENTS_MAX;
 use crate::store::key::Key;
-use crate::user_events::evicted::{Evicted, OrderKey, Time};
+use crate::user_events::evicted::{OrderKey, Time};
 
 /// Maximum amount by which one datagram can advance the Lamport clock, once that clock is
 /// synchronized with the cluster. This limits the damage from a faulty peer.
 const JUMP_MAX: i64 = 1 << 20;
+
+/// Maximum number of times that a node asks for a clock that is too far ahead. This many steps of
+/// [`JUMP_MAX`] go once around, so only a faulty peer needs more.
+const CATCH_UP_STEPS_MAX: u16 = 1 << 12;
 
 /// Maximum number of stored events, including those beyond the latest [`EVENTS_MAX`] that are still
 /// spreading. It has room for all pending events of 100 members.
@@ -45,8 +49,8 @@ pub(crate) struct EventLog<I> {
     /// Maximum step by which the next datagram can move the Lamport clock while that clock is not
     /// yet synchronized with the cluster.
     jump: i64,
+    catch_up_steps: u16,
     known: BTreeSet<OrderKey>,
-    pub(super) evicted: Evicted,
     /// How long events are held back.
     wait: Duration,
     /// Events held back so that earlier ones can overtake them, with their delivery deadlines.
@@ -64,8 +68,8 @@ impl<I> EventLog<I> {
             clock: FIRST,
             is_synced: false,
             jump: JUMP_MAX,
+            catch_up_steps: 0,
             known: BTreeSet::new(),
-            evicted: Evicted::default(),
             wait,
             held_back: BTreeMap::new(),
             delivered: (0, 0),
@@ -90,8 +94,8 @@ impl<I> EventLog<I> {
     }
 
     /// Moves the local Lamport clock towards a peer's, by a limited step in case the peer's is
-    /// wrong.
-    pub(crate) fn observe_clock(&mut self, clock: u32) {
+    /// wrong. Returns whether to ask for it again, because the peer's events are still too far ahead.
+    pub(crate) fn observe_clock(&mut self, clock: u32) -> bool {
         let ahead = self.ahead(clock);
         self.is_synced |= ahead.abs() <= JUMP_MAX;
         let step = match self.is_synced {
@@ -102,6 +106,9 @@ impl<I> EventLog<I> {
         };
         self.clock = self.clock.wrapping_add_signed(step);
         self.jump = (2 * self.jump).min(1 << 31);
+        let is_behind = !self.is_plausible(clock) && self.catch_up_steps < CATCH_UP_STEPS_MAX;
+        self.catch_up_steps += u16::from(is_behind);
+        is_behind
     }
 
     /// Returns whether an event's time is at most [`JUMP_MAX`] ahead of the local clock.
@@ -210,6 +217,16 @@ mod tests {
         events.observe_clock(u32::MAX / 2);
         assert_eq!(events.clock(), 7 + (1 << 20));
         assert!(events.is_plausible(u32::MAX) && !events.is_plausible(u32::MAX / 2));
+    }
+
+    /// Rule: EVENT-1
+    #[test]
+    fn peer_that_stays_ahead_is_not_asked_forever() {
+        let mut events = EventLog::<u8>::new(Duration::ZERO);
+        assert!(!events.observe_clock(0));
+        let asked =
+            (0..10_000).filter(|_| events.observe_clock(events.clock().wrapping_add(1 << 30)));
+        assert_eq!(asked.count(), 4_096);
     }
 
     /// Rule: EVENT-1

@@ -17,11 +17,10 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 use crate::config::{EVENTS_MAX, EVENTS_PENDING_MAX, MetaSettings};
 use crate::error::EventError;
 use crate::gossip::Replica;
-use crate::outbox::Peer;
 use crate::store::Store;
 use crate::store::key::Key;
 use crate::user_events::age::{Age, BootTime};
-use crate::user_events::evicted::Sender;
+use crate::user_events::evicted::{Evicted, Sender};
 use crate::user_events::log::{EventLog, RETAINED_MAX, UserEvent};
 use crate::user_events::window::Window;
 use crate::wire::entry::{Version, WireEvent};
@@ -42,6 +41,7 @@ const BUSY_DRAFTS_MAX: usize = 4;
 
 pub(crate) struct UserEvents<I> {
     pub(crate) log: EventLog<I>,
+    evicted: Evicted,
     /// When the latest local events were accepted, oldest first.
     accepted: VecDeque<Instant>,
     /// Local events that wait for a peer's Lamport clock, or for room in the send window.
@@ -67,6 +67,7 @@ impl<I: Identity> UserEvents<I> {
     pub(crate) fn new(now: Instant, settings: &MetaSettings) -> Self {
         Self {
             log: EventLog::new(settings.events_wait),
+            evicted: Evicted::default(),
             accepted: VecDeque::new(),
             drafts: VecDeque::new(),
             backlog: VecDeque::new(),
@@ -223,7 +224,7 @@ impl<I: Identity> UserEvents<I> {
         while let Some(order @ (_, key)) = self.log.evict(|key| is_spreading(key, &replica.store)) {
             if let Some(event) = replica.store.any(key) {
                 let sender = sender(&event.owner, &replica.store, codec);
-                self.log.evicted.insert(order, sender);
+                self.evicted.insert(order, sender);
             }
             replica.remove(key);
         }
@@ -231,7 +232,7 @@ impl<I: Identity> UserEvents<I> {
             replica.anti_entropy.schedule(now + REPAIR_INTERVAL);
             self.burst_until = now + SPREAD * LIMITED_SLOWDOWN;
         }
-        self.log.evicted.truncate(match now < self.burst_until {
+        self.evicted.truncate(match now < self.burst_until {
             true => RETAINED_MAX,
             false => EVENTS_MAX,
         });
@@ -271,24 +272,10 @@ impl<I: Identity> UserEvents<I> {
         (key, UserEvent { from, time, bytes })
     }
 
-    /// Handles a peer's report that it holds an event, and requests that event unless it is known.
-    pub(crate) fn on_version(
-        &self,
-        from: &Peer<I>,
-        version: Version,
-        is_gossip: bool,
-        replica: &mut Replica<I>,
-    ) {
-        let order = self.log.order(version.version, version.key);
-        if self.log.evicted.contains(order) {
-            return;
-        }
-        replica.on_version(from, version, is_gossip);
-        // It is probably a duplicate that the peer is about to evict. Retries would delay other
-        // pulls, and a new event is offered again.
-        if self.log.evicted.is_overtaken(order) {
-            replica.pulls.skip_retries(version.key);
-        }
+    /// Returns whether an event that a peer offers is known to have been evicted or rejected.
+    pub(crate) fn is_obsolete(&self, event: Version) -> bool {
+        let order = self.log.order(event.version, event.key);
+        self.evicted.contains(order)
     }
 
     /// Stores a received event and queues it for gossip. Delivers it to the application unless it
@@ -311,7 +298,7 @@ impl<I: Identity> UserEvents<I> {
         let age = Duration::from_millis(event.age.into());
         let is_before_start = age > boot_time.since(self.started);
         let order = self.log.order(time, key);
-        let evicted = &mut self.log.evicted;
+        let evicted = &mut self.evicted;
         if !evicted.is_new(order, sender(&from, &replica.store, foca.codec()))
             || is_before_start && evicted.is_overtaken(order)
         {

@@ -319,7 +319,7 @@ fn steady_events_are_neither_rejected_nor_counted_as_missed() {
 
 /// Rule: EVENT-2
 #[test]
-fn events_from_before_a_start_do_not_count_as_missed() {
+fn members_that_start_during_a_flood_get_the_later_events() {
     let mut cluster = Cluster::new(5, Config::lan(), 1);
     for round in 1..=6 {
         cluster.flood(3, seconds(4));
@@ -443,7 +443,8 @@ fn relay_that_was_paused_with_an_event_in_its_socket_causes_no_duplicate() {
     while cluster.accepted.len() < paused_at + 1_200 {
         cluster.flood(3, seconds(1));
     }
-    cluster.run_for(seconds(30));
+    // Long enough for the others to forget the names of its events.
+    cluster.run_for(seconds(90));
     cluster.network.resume(&addr(3));
     // This fails on any duplicate.
     cluster.run_for(seconds(60));
@@ -459,7 +460,8 @@ fn old_events_of_a_resumed_member_do_not_delay_new_ones() {
     while cluster.accepted.len() < 2_500 {
         cluster.flood(3, seconds(1));
     }
-    cluster.run_for(seconds(30));
+    // Long enough for the others to forget the names of its events.
+    cluster.run_for(seconds(90));
     cluster.network.resume(&addr(4));
     cluster.members.pop();
     cluster.slowest = Duration::ZERO;

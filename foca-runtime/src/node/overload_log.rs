@@ -18,7 +18,7 @@ struct Limit {
     warning: &'static str,
 }
 
-const LIMITS: [Limit; 8] = [
+const LIMITS: [Limit; 7] = [
     Limit {
         counter: |stats| stats.answers_limited,
         warning: "responses to queries, or to requests for metadata and events, are delayed or dropped by the rate \
@@ -45,11 +45,6 @@ const LIMITS: [Limit; 8] = [
         counter: |stats| stats.events_rejected,
         warning: "user events are rejected, because too many were just accepted or are waiting (EVENTS_PENDING_MAX, \
                   events_rejected): a cluster carries about 100 a second, so combine them or send fewer",
-    },
-    Limit {
-        counter: |stats| stats.events_missed,
-        warning: "user events are lost, because 512 later ones (EVENTS_MAX) arrived before they were read \
-                  (events_missed): call `poll_user_event` until it returns `None`",
     },
     Limit {
         counter: |stats| stats.values_refused,
