@@ -284,7 +284,7 @@ impl<I: Identity> Meta<I> {
         if self.flush.due() <= now {
             // Hold back new metadata, or a constantly changing value would never finish flushing.
             self.values.is_frozen = true;
-            self.events.settle_old(replica);
+            self.events.settle_old(now, replica);
             self.flush.step(now, replica, &self.events, outbox, foca);
         }
         let probe_interval = foca.config().probe_rtt / 2;

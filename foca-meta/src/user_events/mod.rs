@@ -31,6 +31,9 @@ const SPREAD: Duration = Duration::from_secs(5);
 /// How many times as long an event may take to spread while the rate limit drops responses.
 const LIMITED_SLOWDOWN: u32 = 6;
 
+/// How long events may take to spread through anti-entropy alone.
+const SPREAD_MAX: Duration = SPREAD.saturating_mul(LIMITED_SLOWDOWN);
+
 /// Maximum interval between anti-entropy rounds while more than [`EVENTS_MAX`] events are
 /// spreading, so that a member that gossip has missed gets them before they are evicted.
 const REPAIR_INTERVAL: Duration = Duration::from_millis(SPREAD.as_millis() as u64 / 3);
@@ -50,9 +53,8 @@ pub(crate) struct UserEvents<I> {
     /// are published with a new Lamport time once the clock is synchronized.
     backlog: VecDeque<(Age, Arc<[u8]>)>,
     window: Window,
-    /// Until when the events of this node's lifetime count as spreading, because one has arrived
-    /// that precedes the first stored event, in Lamport time or in age. Members that were apart are
-    /// then merging their histories, and one side's could evict the other's before it has spread.
+    /// Until when two histories count as merging. The events of this node's lifetime are kept
+    /// meanwhile, because one side's could evict the other's before those have spread.
     merging_until: Instant,
     /// Until when peers may still offer the events of a burst that this node has evicted. It keeps
     /// all their names meanwhile, so that it does not fetch them again.
@@ -104,7 +106,7 @@ impl<I: Identity> UserEvents<I> {
         if !replica.anti_entropy.is_alone(status) {
             let period = replica.gossip.average_duration();
             self.accepted.retain(|accepted| now < *accepted + period);
-            let drafts_max = match self.log.is_overfull() {
+            let drafts_max = match self.log.is_overfull() && now >= self.merging_until {
                 true => BUSY_DRAFTS_MAX,
                 false => EVENTS_PENDING_MAX,
             };
@@ -230,7 +232,7 @@ impl<I: Identity> UserEvents<I> {
         }
         if self.log.is_overfull() {
             replica.anti_entropy.schedule(now + REPAIR_INTERVAL);
-            self.burst_until = now + SPREAD * LIMITED_SLOWDOWN;
+            self.burst_until = now + SPREAD_MAX;
         }
         self.evicted.truncate(match now < self.burst_until {
             true => RETAINED_MAX,
@@ -239,7 +241,10 @@ impl<I: Identity> UserEvents<I> {
     }
 
     /// Excludes local events from the flush that peers may have evicted, and so cannot acknowledge.
-    pub(crate) fn settle_old(&self, replica: &mut Replica<I>) {
+    pub(crate) fn settle_old(&self, now: Instant, replica: &mut Replica<I>) {
+        if now < self.merging_until {
+            return;
+        }
         for key in self.log.keys().rev().skip(EVENTS_MAX) {
             let event = replica.store.get(key);
             if event.is_some_and(|event| event.rounds_left == 0) {
@@ -304,10 +309,20 @@ impl<I: Identity> UserEvents<I> {
         {
             return evicted.reject(key);
         }
+        // Connected members cannot give a lower time to an event that is so much younger.
         if let Some(first) = self.log.first()
-            && (order < first || Some(age) > age_of(first.1, &replica.store, boot_time))
+            && let Some(first_age) = age_of(first.1, &replica.store, boot_time)
+            && age.abs_diff(first_age) > SPREAD
+            && (order < first) == (age < first_age)
         {
-            self.merging_until = now + SPREAD;
+            if order > first && now >= self.merging_until {
+                // Only peers on this side have acknowledged the local events.
+                replica
+                    .local_items
+                    .values_mut()
+                    .for_each(|seen| *seen = None);
+            }
+            self.merging_until = now + SPREAD_MAX;
         }
         replica.stats.events_learnt += 1;
         let bytes: Arc<[u8]> = event.bytes.into();

@@ -421,6 +421,36 @@ fn history_costs_no_event_at_any_size_or_clock() {
     restart_apart(100, 5 << 20, 7, seconds(10), 0);
 }
 
+/// Rule: EVENT-8, EVENT-9
+#[test]
+fn leave_just_after_meeting_an_old_cluster_reports_undelivered_events() {
+    let mut cluster = old_cluster(4, 1);
+    let is_new = |member: &SocketAddr| [addr(0), addr(1)].contains(member);
+    cluster
+        .network
+        .partition(move |from, to| is_new(from) != is_new(to));
+    (0..2).for_each(|n| cluster.start(n, 2));
+    cluster.payload_bytes = 200;
+    cluster.burst(0..1, 5);
+    cluster.run_for(seconds(20));
+    // The sender gets the history from member 2, while member 3 cannot receive its events.
+    cluster.with(3, |host, _| host.path_bytes_max = 100);
+    cluster.network.heal();
+    cluster.with(0, |host, now| {
+        host.foca.announce(now, &addr(2)).expect("a seed")
+    });
+    while cluster
+        .stats()
+        .next()
+        .is_some_and(|stats| stats.events_learnt < 517)
+    {
+        cluster.run_for(STEP);
+    }
+    cluster.run_for(seconds(1));
+    let results = cluster.leave(0..1);
+    assert_eq!(results[0].map_err(|error| error.events), Err(5));
+}
+
 /// The relay understates the age of the event by the length of its pause.
 /// Rule: EVENT-9
 #[test]
