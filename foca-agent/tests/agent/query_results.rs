@@ -1,4 +1,4 @@
-//! What the control socket and the CLI report about a query: exact bytes, and unknown outcomes.
+//! Query results on the control socket and in the CLI: exact bytes, and unknown outcomes.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::net::{UnixListener, UnixStream};
