@@ -4,7 +4,6 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from threading import Timer
 from typing import Any
 
 import foca_cluster
@@ -75,12 +74,20 @@ def test_timeout_ends_the_wait_for_tags_without_an_error(join: Join, timeout: fl
 
 
 @pytest.mark.usefixtures("long_wait")
-def test_member_that_leaves_meanwhile_is_still_returned(join: Join) -> None:
+def test_member_that_leaves_meanwhile_is_still_returned(
+    join: Join, monkeypatch: pytest.MonkeyPatch
+) -> None:
     node = join(tags=TAGS)
     with blocking.join(ANY, seeds=[node.addr], profile="local", receive_meta=False) as other:
         while len(node.members) < 2:
             time.sleep(0.01)
-        Timer(1, other.leave).start()
+        delays_for_tags = _running.RunningNode._delays_for_tags
+
+        def leave_first(self: Any, deadline: float | None) -> Iterator[float]:
+            other.leave()
+            return delays_for_tags(self, deadline)
+
+        monkeypatch.setattr(_running.RunningNode, "_delays_for_tags", leave_first)
         members = result(node.wait_for_members(2, 30))
         assert (len(members), len(node.members)) == (2, 1)
 
