@@ -421,6 +421,38 @@ fn history_costs_no_event_at_any_size_or_clock() {
     restart_apart(100, 5 << 20, 7, seconds(10), 0);
 }
 
+/// One side sends 600 events, and the other a single one with a lower time than all of them. Fewer
+/// than 512 follow it, counting from five seconds before it.
+/// Rule: EVENT-2, EVENT-9
+#[test]
+#[ignore = "long simulation, which the gate runs"]
+fn event_of_the_quiet_side_of_a_partition_reaches_the_busy_side() {
+    for seed in 0..8 {
+        let preceding = [210, 590][seed as usize % 2];
+        let mut cluster = old_cluster(4, seed);
+        let is_quiet = |member: &SocketAddr| [addr(2), addr(3)].contains(member);
+        cluster
+            .network
+            .partition(move |from, to| is_quiet(from) != is_quiet(to));
+        cluster.run_for(seconds(20));
+        let index = cluster.accepted.len() + preceding;
+        for number in 0..=600 {
+            cluster.burst(if number == preceding { 3..4 } else { 0..1 }, 1);
+            cluster.run_for(millis(50));
+        }
+        cluster.run_for(seconds(10));
+        cluster.network.set_link(Link {
+            loss_per_million: [0, 250_000][seed as usize / 4],
+            ..Link::default()
+        });
+        cluster.network.heal();
+        cluster.run_for(seconds(120));
+        for (member, received, _) in &cluster.members {
+            assert!(received.contains(&index), "seed {seed}: {member}");
+        }
+    }
+}
+
 /// Rule: EVENT-8, EVENT-9
 #[test]
 fn leave_just_after_meeting_an_old_cluster_reports_undelivered_events() {
