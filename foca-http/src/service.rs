@@ -267,7 +267,7 @@ where
 {
     fn route(&self, request: &Parts, service: &StatusService) -> Result<Response<Body>, Problem> {
         if ![Method::GET, Method::HEAD].contains(&request.method) {
-            let message = "this endpoint is read-only; use GET or HEAD";
+            let message = "this path accepts only GET and HEAD, or does not exist";
             let status = StatusCode::METHOD_NOT_ALLOWED;
             return Err(Problem::new(status, "read_only", message));
         }
