@@ -1,6 +1,7 @@
 //! The sidecar recipe in `docs/RECIPES.md`, run as documented.
 
-use std::fs;
+use std::fs::{self, File};
+use std::net::UdpSocket;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
@@ -35,16 +36,19 @@ fn call(socket: &Path, function: &str) -> (bool, Vec<Value>) {
 struct Follower {
     shell: Child,
     file: PathBuf,
+    stderr: PathBuf,
 }
 
 impl Follower {
-    fn start(socket: &Path) -> Self {
-        let directory = directory("sidecar-follower");
+    fn start(directory: &Path, socket: &Path) -> Self {
+        let stderr = directory.join("follow.log");
         let mut shell = recipe(socket, "follow");
-        shell.current_dir(&directory).process_group(0);
+        shell.current_dir(directory).process_group(0);
+        shell.stderr(File::create(&stderr).expect("a file"));
         Self {
             shell: shell.spawn().expect("a shell"),
             file: directory.join("web.json"),
+            stderr,
         }
     }
 
@@ -78,7 +82,7 @@ fn recipe_publishes_follows_sends_and_drains() {
     let seed = ["-a", &web1.addr.to_string()];
     let (mut web2, web2_socket) = cluster.start("web2", &[&server[..], &seed].concat());
     let (mut balancer, socket) = cluster.start("balancer", &seed);
-    let follower = Follower::start(&socket);
+    let follower = Follower::start(&directory("sidecar-follower"), &socket);
     follower.wait_for(&[]);
 
     let (succeeded, lines) = call(&socket, "query_load");
@@ -112,4 +116,27 @@ fn recipe_publishes_follows_sends_and_drains() {
 
     web2.kill();
     follower.wait_for(&[]);
+}
+
+#[test]
+#[ignore = "waits 10 s for the join timeout; the gate runs it"]
+fn follower_keeps_its_list_until_the_agent_reaches_a_seed() {
+    if !has_tool("curl 7.76", &["curl", "--fail-with-body", "--version"]) {
+        return;
+    }
+    let cluster = TestCluster::new("sidecar-isolated");
+    let silent = UdpSocket::bind("127.0.0.1:0").expect("a socket");
+    let seed = silent.local_addr().expect("an address").to_string();
+    let (_balancer, socket) = cluster.start("balancer", &["-a", &seed]);
+    assert_eq!(cli(&socket, "wait --timeout 20s").0, 0);
+
+    let directory = directory("sidecar-isolated-follower");
+    let earlier = json!({"members": [{"name": "web1"}]}).to_string();
+    fs::write(directory.join("web.json"), earlier).expect("a file");
+    let follower = Follower::start(&directory, &socket);
+    wait_until(TIMEOUT, "the follower reports the failed check", || {
+        let stderr = fs::read_to_string(&follower.stderr).ok()?;
+        stderr.contains("503").then_some(())
+    });
+    follower.wait_for(&["web1"]);
 }
