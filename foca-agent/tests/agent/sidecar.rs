@@ -119,7 +119,6 @@ fn recipe_publishes_follows_sends_and_drains() {
 }
 
 #[test]
-#[ignore = "waits 10 s for the join timeout; the gate runs it"]
 fn follower_keeps_its_list_until_the_agent_reaches_a_seed() {
     if !has_tool("curl 7.76", &["curl", "--fail-with-body", "--version"]) {
         return;
