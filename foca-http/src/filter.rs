@@ -3,11 +3,11 @@
 use std::fmt;
 use std::str::FromStr;
 
-use foca_runtime::{Addressable, MemberView, View};
+use foca_runtime::MemberView;
 
 /// Maximum size in bytes of the patterns in one filter, and in all filters of one HTTP request. It
 /// bounds the time that matching takes.
-const PATTERNS_BYTES_MAX: usize = 512;
+pub(crate) const PATTERNS_BYTES_MAX: usize = 512;
 
 /// A condition on one of a member's tags: `role=web`, `role!=web`, `role~web,db*` or `role!~db*`.
 ///
@@ -115,31 +115,6 @@ impl Filter {
     }
 }
 
-/// Returns a warning if a filter such as `role=web,db` matches no member, but would match some as
-/// `role~web,db`. It is not an error, because a member with that literal value may yet join.
-pub(crate) fn no_match_warning<I: Addressable>(
-    filters: &[Filter],
-    view: &View<I>,
-) -> Option<String> {
-    // Check only one filter, because the size limit for patterns does not cover literal values.
-    let literal = filters.iter().find(|filter| {
-        !filter.is_pattern && !filter.is_negated && filter.value.contains([',', '|', '*'])
-    })?;
-    let patterns = literal.value.replace('|', ",");
-    let meant: Filter = format!("{}~{patterns}", literal.key).parse().ok()?;
-    let has_match = |filter: &Filter| {
-        view.roster()
-            .any(|member| filter.accepts(|key| member.tag(key)))
-    };
-    (meant.is_pattern && !has_match(literal) && has_match(&meant)).then(|| {
-        format!(
-            "the filter {:?} matches no member: `=` takes one literal value; did you mean {:?}?",
-            literal.to_string(),
-            meant.to_string()
-        )
-    })
-}
-
 impl FromStr for Filter {
     type Err = FilterError;
 
@@ -171,7 +146,7 @@ fn patterns(list: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns whether `glob` matches all of `value`, in linear time.
-fn matches(glob: &str, value: &str) -> bool {
+pub(crate) fn matches(glob: &str, value: &str) -> bool {
     let Some((prefix, rest)) = glob.split_once('*') else {
         return glob == value;
     };

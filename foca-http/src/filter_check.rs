@@ -10,7 +10,7 @@ use foca_runtime::text::sanitize;
 use foca_runtime::{Addressable, View};
 use strsim::osa_distance;
 
-use crate::Filter;
+use crate::filter::{Filter, PATTERNS_BYTES_MAX, matches};
 
 /// Maximum length of a tag key or value that is checked for typos, because computing the edit
 /// distance takes quadratic time.
@@ -202,21 +202,24 @@ pub fn check_handler_filters<'a>(
         .collect()
 }
 
-/// Returns a warning for an HTTP request if a filter has a misspelt key, or selects too many
-/// members by mistake.
+/// Returns a warning for an HTTP request if a filter has a mistake that a command would reject.
 pub(crate) fn typo_warning<I: Addressable>(filters: &[Filter], view: &View<I>) -> Option<String> {
     if filters.is_empty() {
         return None;
     }
-    let checked = &filters[..filters.len().min(CHECKED_FILTERS_MAX)];
-    let members = Vec::from_iter(view.roster());
-    let is_typo = |finding: &&Finding| {
-        matches!(finding.cause, Cause::MisspeltKey(_)) || finding.is_error() && finding.widens()
+    // The check also tries literal values as patterns, so they get the same size limit.
+    let mut bytes = 0;
+    let fits = |filter: &&Filter| {
+        bytes += filter.value().len();
+        bytes <= PATTERNS_BYTES_MAX
     };
-    check_handler_filters(checked, members.iter().map(|member| member.iter_tags()))
-        .iter()
-        .find(is_typo)
-        .map(ToString::to_string)
+    let checked = filters.iter().take(CHECKED_FILTERS_MAX).take_while(fits);
+    let members = Vec::from_iter(view.roster());
+    let tags = members.iter().map(|member| member.iter_tags());
+    check_handler_filters(&filters[..checked.count()], tags)
+        .into_iter()
+        .find(Finding::is_error)
+        .map(|finding| finding.to_string())
 }
 
 fn diagnose<'a>(
@@ -258,17 +261,16 @@ fn diagnose<'a>(
         true => value.split(',').map(str::trim).filter(is_unused).collect(),
         false => vec![value],
     };
-    let find = |is_like: fn(&str, &str) -> bool| {
-        let is_meant = |known: &&&str| {
-            unused
-                .iter()
-                .take(COMPARED_ITEMS_MAX)
-                .any(|typed| is_like(typed, known))
-        };
-        values
-            .iter()
-            .find(is_meant)
-            .map(|known| (*known).to_owned())
+    let compared = &unused[..unused.len().min(COMPARED_ITEMS_MAX)];
+    let globs = Vec::from_iter(compared.iter().flat_map(|typed| undecorate(typed)));
+    let is_decorated = |known: &str| {
+        let known = known.to_lowercase();
+        !known.is_empty() && globs.iter().any(|glob| matches(glob, &known))
+    };
+    let is_similar = |known: &str| compared.iter().any(|typed| is_near_miss(typed, known));
+    let find = |is_meant: &dyn Fn(&str) -> bool| {
+        let meant = values.iter().find(|known| is_meant(known));
+        meant.map(|known| (*known).to_owned())
     };
     let patterns = || {
         unused
@@ -277,10 +279,10 @@ fn diagnose<'a>(
             .map(|glob| (*glob).to_owned())
     };
     let foreign = || patterns().find(|glob| glob.contains(FOREIGN_SYNTAX));
-    find(is_decorated)
+    find(&is_decorated)
         .map(Cause::DecoratedValue)
         .or_else(|| foreign().map(Cause::ForeignPattern))
-        .or_else(|| find(is_near_miss).map(Cause::SimilarValue))
+        .or_else(|| find(&is_similar).map(Cause::SimilarValue))
         .or_else(|| patterns().next().map(Cause::UnusedPattern))
 }
 
@@ -304,16 +306,13 @@ fn is_near_miss(typed: &str, known: &str) -> bool {
     }
 }
 
-fn is_decorated(typed: &str, known: &str) -> bool {
+/// Returns the lowercase globs that `typed` may stand for: each of its items, and the whole text.
+fn undecorate(typed: &str) -> Vec<String> {
     let typed = sanitize(typed).to_lowercase();
-    let known = known.to_lowercase();
     // Spaces are legal in a value, so they separate items only if another filter follows.
     let has_second_filter = typed.contains(['=', '~']);
     let items = typed.split(|char| matches!(char, ',' | '|') || char == ' ' && has_second_filter);
-    items.chain([&*typed]).any(|item| {
-        let glob = to_glob(item);
-        !glob.is_empty() && glob == known || glob.contains('*') && glob_matches(&glob, &known)
-    })
+    items.chain([&*typed]).map(to_glob).collect()
 }
 
 #[cfg(test)]

@@ -6,7 +6,6 @@ use foca_runtime::{Addressable, MemberView, State, View};
 use http::Response;
 
 use crate::body::{Body, build_response};
-use crate::filter::no_match_warning;
 use crate::filter_check::typo_warning;
 use crate::json::to_json;
 use crate::params::Params;
@@ -29,7 +28,7 @@ where
         .transpose()?
         .unwrap_or_else(|| STATES.map(|(_, state)| state).to_vec());
     let filters = params.finish()?;
-    let warning = no_match_warning(&filters, view).or_else(|| typo_warning(&filters, view));
+    let warning = typo_warning(&filters, view);
     let list = list(view, states, filters, warning);
     Ok(build_response("application/json", list))
 }

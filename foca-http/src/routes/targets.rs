@@ -8,7 +8,6 @@ use http::{HeaderValue, Response};
 use serde::Serialize;
 
 use crate::body::{Body, build_response};
-use crate::filter::no_match_warning;
 use crate::filter_check::typo_warning;
 use crate::json::to_json;
 use crate::params::Params;
@@ -47,7 +46,7 @@ where
         }
     };
     let filters = params.finish()?;
-    let warning = no_match_warning(&filters, view).or_else(|| typo_warning(&filters, view));
+    let warning = typo_warning(&filters, view);
     let active = view.clone();
     let groups = view
         .roster()

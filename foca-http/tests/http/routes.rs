@@ -75,13 +75,14 @@ fn list_in_a_literal_filter_gets_a_warning() {
         ("role=web,db", "role~web,db"),
         ("role=web%7Cdb", "role~web,db"),
         ("role=w*", "role~w*"),
+        ("role=WEB", "role=web"),
     ] {
         let hint = format!("did you mean {meant:?}?");
         let response = get(filter);
         assert_eq!((response.status, names(&response).len()), (200, 0));
         let warning = response.json()["warning"].clone();
         assert!(
-            warning.as_str().is_some_and(|text| text.ends_with(&hint)),
+            warning.as_str().is_some_and(|text| text.contains(&hint)),
             "{warning}"
         );
         let targets = cluster.get(&format!("/v1/targets?port=1&tag={filter}"));
@@ -89,9 +90,27 @@ fn list_in_a_literal_filter_gets_a_warning() {
     }
     assert_eq!(names(&get("role=web,cache")), ["both"]);
     assert_eq!(names(&get("role!=web,db")).len(), 3);
-    for filter in ["role=db,dns", "role=web,drain="] {
-        assert_eq!(get(filter).body, "{\"members\":[]}\n");
-    }
+    assert_eq!(get("role=db,dns").body, "{\"members\":[]}\n");
+}
+
+/// The check takes time for each item of a list and each member, and anyone may send a request.
+#[test]
+fn typos_are_checked_in_the_first_filters_only() {
+    let cluster = TestCluster::new(Limits::default());
+    let _db = cluster.join(&[("role", "db")]);
+    cluster.wait("/v1/members?tag=role=db", |response| {
+        (names(response).len() == 1).then_some(())
+    });
+    let is_checked_after = |filters: String| {
+        let response = cluster.get(&format!("/v1/members?{filters}tag=rol!=db"));
+        assert_eq!(response.status, 200);
+        response.json()["warning"].is_string()
+    };
+    assert!(is_checked_after("tag=drain=&".repeat(7)));
+    assert!(!is_checked_after("tag=drain=&".repeat(8)));
+    let long = |bytes| format!("tag=role!={}&", "x".repeat(bytes)).repeat(2);
+    assert!(is_checked_after(long(255)));
+    assert!(!is_checked_after(long(256)));
 }
 
 #[test]
