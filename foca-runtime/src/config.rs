@@ -411,6 +411,7 @@ impl<I: Addressable, C> CommonConfig<I, C> {
                  join the cluster and forge updates; set the same `secret` on all members"
             );
         }
+        self.warn_if_mapped();
     }
 
     /// Returns the protocol configuration with the builder's overrides applied.
@@ -422,7 +423,7 @@ impl<I: Addressable, C> CommonConfig<I, C> {
 
     /// Warns about IPv4-mapped addresses. They are not converted, because an address is part of a
     /// member's identity.
-    pub(crate) fn warn_if_mapped(&self) {
+    fn warn_if_mapped(&self) {
         let own = ("this member's address", self.identity.addr());
         for (what, addr) in self
             .seeds

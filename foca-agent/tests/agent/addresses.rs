@@ -625,6 +625,8 @@ fn ipv6_only_host_is_told_its_wildcard() {
         return;
     }
     run(&interface("eth0", "fd00::2/64 nodad"));
+    run(&interface("docker0", "172.17.0.1/16"));
+    run("ip link set docker0 down");
     replace_etc(&directory("ipv6-only"), "hosts", "fd00::1 seed.test\n");
     for seeds in ["", "-a fd00::1", "-a seed.test"] {
         let (_, text) = outcome(&format!("0.0.0.0 {seeds} --check"));

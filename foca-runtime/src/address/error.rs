@@ -76,14 +76,14 @@ impl fmt::Display for AddressError {
                 write!(f, "this host has no {wanted}")
             }
             Self::NoMatch { wanted, available } => {
-                write!(f, "this host has no {wanted}, only {}", list(available))?;
-                let external = || available.iter().filter(|addr| !addr.ip.is_loopback());
+                write!(f, "this host has no {wanted}")?;
+                let external = || available.iter().filter(|addr| addr.is_external());
                 let is_ipv6_only =
                     external().count() > 0 && external().all(|addr| addr.ip.is_ipv6());
                 if is_ipv6_only && wanted.starts_with("IPv4") {
-                    f.write_str(r#"; to use IPv6, bind "::""#)?;
+                    f.write_str(r#" (to use IPv6, bind "::")"#)?;
                 }
-                Ok(())
+                write!(f, ", only {}", list(available))
             }
             Self::NoRoute { seed, error } => write!(
                 f,
@@ -106,6 +106,13 @@ pub struct InterfaceAddr {
     pub interface: String,
     /// Whether the interface is operational.
     pub is_up: bool,
+}
+
+impl InterfaceAddr {
+    /// Returns whether other hosts may be able to reach the address.
+    pub(super) const fn is_external(&self) -> bool {
+        self.is_up && !self.ip.is_loopback()
+    }
 }
 
 impl fmt::Display for InterfaceAddr {

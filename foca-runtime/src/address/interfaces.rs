@@ -84,7 +84,7 @@ impl Selector {
             Self::Subnet { ip, prefix } => {
                 is_in_subnet(addr.ip, *ip, *prefix) && addr.ip.is_loopback() == ip.is_loopback()
             }
-            Self::External => addr.is_up && !addr.ip.is_loopback(),
+            Self::External => addr.is_external(),
         }
     }
 

@@ -73,7 +73,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
         let value = config.meta.value.take().transpose()?;
         config.warn();
-        config.warn_if_mapped();
         let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
         let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
         let wall_clock = config.random_seed.is_none().then_some(SystemTime::now as _);
