@@ -104,15 +104,14 @@ impl Files {
 
     /// Checks that [`create`](Self::create) would succeed, without changing any file.
     pub(crate) fn probe(options: &AgentOptions, state: &State) -> Result<(), Failure> {
-        let contents = state.to_json();
-        for (kind, path) in [
-            (Kind::Members, &options.run.filename),
-            (Kind::Members, &options.members_json),
-            (Kind::State, &options.state),
+        for (kind, path, contents) in [
+            (Kind::Members, &options.run.filename, members_json::EMPTY),
+            (Kind::Members, &options.members_json, members_json::EMPTY),
+            (Kind::State, &options.state, &state.to_json()),
         ] {
             let Some(path) = path else { continue };
             open(kind, path)
-                .and_then(|file| file.probe(&contents))
+                .and_then(|file| file.probe(contents))
                 .map_err(|error| unwritable(kind, path, error))?;
         }
         Ok(())
