@@ -43,7 +43,8 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     crate::control::Control::check(options)?;
     let policy = EncryptionPolicy::from_options(options)?;
     let secret = policy.read().await?;
-    let tags = tags::read(&options.tag, options.tags.as_deref()).await?;
+    let warn = |warning| warn!("{warning}");
+    let tags = tags::read(&options.tag, options.tags.as_deref(), warn).await?;
     let startup = Startup::load(options, tags, OnDamage::Report)?;
     let saved_peers = startup.state.seeds(bind);
     let advertised = addresses.check(&saved_peers).await?;

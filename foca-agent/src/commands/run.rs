@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use foca_runtime_tokio::Transports;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::cli::args::AgentOptions;
 use crate::daemon::background_tasks::Services;
@@ -57,7 +57,8 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
     }
 
     let policy = EncryptionPolicy::from_options(options)?;
-    let read_tags = tags::read(&options.tag, options.tags.as_deref());
+    let warn = |warning| warn!("{warning}");
+    let read_tags = tags::read(&options.tag, options.tags.as_deref(), warn);
     let read_files = async { Ok((policy.read().await?, read_tags.await?)) };
     let (secret, configured_tags) = tokio::select! {
         result = read_files => result?,

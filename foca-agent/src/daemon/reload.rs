@@ -234,7 +234,8 @@ async fn read_tags(local: &LocalTags, options: &AgentOptions, log: &ReloadLog) {
     if options.tags.is_none() && options.config.is_none() {
         return;
     }
-    let read = tags::read(&options.tag, options.tags.as_deref()).await;
+    let warn = |warning| log.warn(warning);
+    let read = tags::read(&options.tag, options.tags.as_deref(), warn).await;
     let set = |tags: Tags| match local.set_configured(tags.clone()) {
         Ok(merged) => Ok((merged, tags)),
         Err(error) => Err(Failure::Tags(error.to_string())),

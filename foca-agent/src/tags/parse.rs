@@ -5,7 +5,6 @@ use std::path::Path;
 
 use foca_runtime_tokio::limits::VALUE_BYTES_MAX;
 use foca_runtime_tokio::text::sanitize;
-use tracing::warn;
 
 use crate::Failure;
 use crate::keyring::source::VARIABLE as SECRET;
@@ -65,11 +64,22 @@ fn validate(key: &str, value: &str) -> Result<(String, String), String> {
 
 /// Returns the tags from the tags file merged with the `given` tags, which take precedence. May
 /// never complete, because the file can be a pipe.
-pub(crate) async fn read(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
+pub(crate) async fn read(
+    given: &[(String, String)],
+    file: Option<&Path>,
+    warn: impl FnMut(String),
+) -> Result<Tags, Failure> {
     let given = given.to_vec();
     let file = file.map(Path::to_owned);
-    let read = unblock(move || collect(&given, file.as_deref())).await;
-    read.map_err(|error| Failure::Running(error.to_string()))?
+    let read = unblock(move || {
+        let mut warnings = Vec::new();
+        (collect(&given, file.as_deref(), &mut warnings), warnings)
+    });
+    let (tags, warnings) = read
+        .await
+        .map_err(|error| Failure::Running(error.to_string()))?;
+    warnings.into_iter().for_each(warn);
+    tags
 }
 
 /// Formats tags as one sanitized line.
@@ -86,14 +96,18 @@ pub(crate) fn describe(tags: &Tags) -> String {
 
 /// Returns the tags from the tags file merged with the `given` tags, which take precedence. Fails
 /// if their total size exceeds the limit. May block.
-fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
+fn collect(
+    given: &[(String, String)],
+    file: Option<&Path>,
+    warnings: &mut Vec<String>,
+) -> Result<Tags, Failure> {
     let mut tags = Tags::new();
     if let Some(path) = file {
         let bad = |problem: &dyn std::fmt::Display| {
             Failure::Tags(format!("cannot use the tags in {path:?}: {problem}"))
         };
         let text = text_file::read(path, TAGS_FILE_BYTES_MAX).map_err(|error| bad(&error))?;
-        let report = |warning| warn!("the tags in {path:?}, {warning}");
+        let report = |warning| warnings.push(format!("the tags in {path:?}, {warning}"));
         tags = parse_file(&text, report).map_err(|problem| bad(&problem))?;
     }
     let mut from_args = Tags::new();
@@ -116,7 +130,8 @@ fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, Strin
     let Some((left, right)) = line.split_once('=') else {
         return Err(match starts_json_object(line) {
             true => "this is JSON, as in serf's tags file: write one KEY=VALUE per line".to_owned(),
-            false => format!("{line:?} is not KEY=VALUE"),
+            // Not quoted, because that is what a secret file passed by mistake looks like.
+            false => "this is not KEY=VALUE".to_owned(),
         });
     };
     let key = match left.trim().split_once(char::is_whitespace) {
@@ -286,7 +301,7 @@ mod tests {
         assert_eq!(parse(text), Ok(expected));
         assert_eq!(parse(""), Ok(Tags::new()));
         let error = parse("zone=a\nrack").expect_err("no value");
-        assert_eq!(error, "line 2: \"rack\" is not KEY=VALUE");
+        assert_eq!(error, "line 2: this is not KEY=VALUE");
         let expected = tags(&[("zone", "a"), ("rack", "7")]);
         assert_eq!(parse("# host\rzone\t=a\rrack=7\r"), Ok(expected));
         let error = parse("zone=a\u{c}rack=7").expect_err("a form feed");
@@ -328,15 +343,15 @@ mod tests {
         let path = std::env::temp_dir().join(format!("foca-agent-tags-{}", std::process::id()));
         std::fs::write(&path, "zone=a\nrack=7\n").expect("a file");
         let given = [("zone".to_owned(), "b".to_owned())];
-        let collected = collect(&given, Some(&path));
+        let collected = collect(&given, Some(&path), &mut Vec::new());
         assert_eq!(
             collected.expect("valid"),
             tags(&[("rack", "7"), ("zone", "b")])
         );
         let twice = [given[0].clone(), given[0].clone()];
-        assert!(collect(&twice, None).is_err());
+        assert!(collect(&twice, None, &mut Vec::new()).is_err());
         std::fs::remove_file(&path).expect("the file");
-        assert!(collect(&[], Some(&path)).is_err());
+        assert!(collect(&[], Some(&path), &mut Vec::new()).is_err());
     }
 
     #[test]

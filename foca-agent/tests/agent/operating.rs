@@ -171,6 +171,29 @@ fn reload_reports_errors_and_restarts() {
 }
 
 #[test]
+fn reload_reports_an_omitted_secret() {
+    let cluster = TestCluster::new("reload-secret-tag");
+    let tags = directory("reload-secret-tags").join(".env");
+    let write = |text: &str| fs::write(&tags, text).expect("a file");
+    write("zone=a");
+    let (_agent, socket) = cluster.start("a", &["--tags", tags.to_str().expect("UTF-8")]);
+
+    for (secret, expected_code, expected) in [
+        ("FOCA_SECRET=hunter2", 0, "line 2: this line is omitted"),
+        ("hunter2", 1, "line 2: this is not KEY=VALUE"),
+    ] {
+        write(&format!("zone=b\n{secret}"));
+        let (code, stdout, stderr) = cli_output(&socket, "reload");
+        assert!(
+            code == expected_code && stderr.contains(expected),
+            "{stderr}"
+        );
+        assert!(!format!("{stdout}{stderr}").contains("hunter2"));
+        assert_eq!(names(&socket, "members zone=b"), "a");
+    }
+}
+
+#[test]
 fn failed_reload_changes_nothing() {
     let cluster = TestCluster::new("reload-atomic");
     let directory = directory("reload-atomic-files");

@@ -70,7 +70,7 @@ fn tags_propagate_and_reload() {
     members(&json, "the change arrives", shown("b"));
     fs::write(&tags, "zone").expect("a file");
     b.signal("HUP");
-    b.wait_for_line("line 1: \"zone\" is not KEY=VALUE");
+    b.wait_for_line("line 1: this is not KEY=VALUE");
 
     b.signal("TERM");
     members(&json, "the peer leaves the list", |members| {
