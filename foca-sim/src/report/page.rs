@@ -51,8 +51,10 @@ pub fn page_with_faults(
     );
     table(&mut html, figures);
     plots(&mut html, runs, faults)?;
-    let written = scenario.as_written().map(|root| toml::to_string(&root));
-    let parameters = written.ok().and_then(Result::ok).unwrap_or_default();
+    let parameters = match scenario.as_written() {
+        Ok(root) => toml::to_string(&root).unwrap_or_else(|error| error.to_string()),
+        Err(error) => error.to_string(),
+    };
     section(
         &mut html,
         "Scenario",
