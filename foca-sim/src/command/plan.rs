@@ -201,7 +201,7 @@ fn quiet_rows(outcomes: &[Outcome], node_hours: f64, formulas: &Formulas) -> [Ro
 /// Under loss, traffic grows with the size, so the result is scaled as that of the protocol alone.
 fn agent_row(quiet: &Scenario, at_full_size: &Runs) -> Result<Row, ScenarioError> {
     let nodes = format!("nodes={}", quiet.nodes.min(AGENTS_SIMULATED_MAX));
-    let small = quiet.with_changes(&[&nodes, "warm_up=30s"])?;
+    let small = quiet.with_changes(&[nodes.as_str(), "warm_up=30s"])?;
     let bytes = |runs: &Runs| runs.bytes_with_headers().mean;
     let mut simulated = bytes(&run_seeds(&small, Level::Agent, 1, "agents")?);
     if small.nodes < quiet.nodes {
