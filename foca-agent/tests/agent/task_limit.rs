@@ -9,7 +9,7 @@ use std::process::Command;
 use foca_http::StatusService;
 use foca_runtime_tokio::{Addresses, join};
 use http_body::Body as _;
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
 use nix::unistd::{Uid, setuid};
 use tokio::time::timeout;
 use tower_service::Service as _;
@@ -55,7 +55,7 @@ fn start_unprivileged(directory: &Path) -> Agent {
 }
 
 /// Sets the soft limit of tasks, for the agent's process only.
-fn limit_tasks(agent: &Agent, tasks: u64) {
+fn limit_tasks(agent: &Agent, tasks: rlim_t) {
     let (pid, limit) = (agent.pid().to_string(), format!("--nproc={tasks}:"));
     let output = run_to_completion(TIMEOUT, unprivileged(&["prlimit", "--pid", &pid, &limit]));
     assert!(output.status.success(), "{output:?}");
