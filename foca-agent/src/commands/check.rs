@@ -48,7 +48,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let startup = Startup::load(options, tags, OnDamage::Report)?;
     let saved_peers = startup.state.seeds(bind);
     let advertised = addresses.check(&saved_peers).await?;
-    Files::probe(options, &startup.state)?;
+    Files::check(options, &startup.state)?;
     // Build a node, because only a node checks the size of the tags, and seeds on other hosts.
     let config = startup
         .configure(

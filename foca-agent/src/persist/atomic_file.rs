@@ -77,7 +77,7 @@ impl AtomicFile {
         &self.path
     }
 
-    fn directory(&self) -> &Path {
+    pub(crate) fn directory(&self) -> &Path {
         let parent = self.path.parent();
         parent
             .filter(|parent| !parent.as_os_str().is_empty())
@@ -127,7 +127,7 @@ impl AtomicFile {
             .flatten()
             .flatten();
         for entry in entries.filter(|entry| self.is_temporary(&entry.file_name())) {
-            // Best effort: a leftover file is harmless.
+            // Best effort: a leftover file only takes space.
             let _ = fs::remove_file(entry.path());
         }
     }
@@ -225,7 +225,7 @@ impl AtomicFile {
 }
 
 #[cfg(unix)]
-fn keep_owner(file: &File, replaced: &Metadata) -> io::Result<()> {
+pub(crate) fn keep_owner(file: &File, replaced: &Metadata) -> io::Result<()> {
     use std::os::unix::fs::{MetadataExt as _, fchown};
     let ours = file.metadata()?;
     if (ours.uid(), ours.gid()) == (replaced.uid(), replaced.gid()) {
@@ -235,7 +235,7 @@ fn keep_owner(file: &File, replaced: &Metadata) -> io::Result<()> {
 }
 
 #[cfg(not(unix))]
-fn keep_owner(_: &File, _: &Metadata) -> io::Result<()> {
+pub(crate) fn keep_owner(_: &File, _: &Metadata) -> io::Result<()> {
     Ok(())
 }
 

@@ -12,6 +12,7 @@ use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::daemon::tasks::Tasks;
 use crate::persist::atomic_file::AtomicFile;
+use crate::persist::backup::{back_up_foreign, report_foreign};
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
 use crate::persist::writer::{Kind, Writer, WriterTask};
@@ -40,8 +41,16 @@ impl Files {
         state: &State,
         owner: Owner,
     ) -> Result<Self, Failure> {
+        // Leftovers may take the space that the probes need.
+        let paths = [&options.run.filename, &options.members_json, &options.state];
+        let files = paths
+            .into_iter()
+            .flatten()
+            .flat_map(|path| AtomicFile::new(path));
+        files.for_each(|file| file.remove_leftovers());
         // A mistake in one path must not empty the files at the others.
         Self::probe(options, state)?;
+        member_files(options).for_each(|file| back_up_foreign(&file));
         let create = |kind, path: Option<&Path>, contents: &str| {
             path.map(|path| write_initial(kind, path, contents))
                 .transpose()
@@ -102,8 +111,14 @@ impl Files {
             .collect()
     }
 
-    /// Checks that [`create`](Self::create) would succeed, without changing any file.
-    pub(crate) fn probe(options: &AgentOptions, state: &State) -> Result<(), Failure> {
+    /// Reports the errors and warnings of [`create`](Self::create), without changing any file.
+    pub(crate) fn check(options: &AgentOptions, state: &State) -> Result<(), Failure> {
+        Self::probe(options, state)?;
+        member_files(options).for_each(|file| report_foreign(&file));
+        Ok(())
+    }
+
+    fn probe(options: &AgentOptions, state: &State) -> Result<(), Failure> {
         for (kind, path, contents) in [
             (Kind::Members, &options.run.filename, members_json::EMPTY),
             (Kind::Members, &options.members_json, members_json::EMPTY),
@@ -116,6 +131,15 @@ impl Files {
         }
         Ok(())
     }
+}
+
+/// Returns the files of `-f` and `--members-json`, except those that [`Files::probe`] rejects.
+fn member_files(options: &AgentOptions) -> impl Iterator<Item = AtomicFile> {
+    let paths = [&options.run.filename, &options.members_json];
+    paths
+        .into_iter()
+        .flatten()
+        .flat_map(|path| AtomicFile::new(path))
 }
 
 /// Saves the state once no member is expected, because the wait can end without a change of the
@@ -144,7 +168,6 @@ fn open(kind: Kind, path: &Path) -> io::Result<AtomicFile> {
 
 fn write_initial(kind: Kind, path: &Path, contents: &str) -> Result<AtomicFile, Failure> {
     let written = open(kind, path).and_then(|file| {
-        file.remove_leftovers();
         file.replace(contents)?;
         Ok(file)
     });

@@ -1,10 +1,12 @@
 //! The `--members-json` file, which lists all active members with their tags.
 
+use std::io::{BufReader, Read};
 use std::time::Duration;
 
 use foca_http::to_json;
-use foca_runtime_tokio::{Handle, NodeId, View};
-use serde::Serialize;
+use foca_runtime_tokio::Handle;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 
 /// Minimum interval between writes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
@@ -12,9 +14,24 @@ pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
 /// The contents of the `--members-json` file before the node has started.
 pub(crate) const EMPTY: &str = "{\"members\":[]}\n";
 
-#[derive(Serialize)]
-struct File {
-    members: View<NodeId>,
+// A state file has `members` too, beside other fields.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct File<M> {
+    members: M,
+}
+
+/// The fields that every version writes for a member.
+#[derive(Deserialize)]
+#[expect(dead_code, reason = "only their presence matters")]
+struct AnyMember {
+    addr: IgnoredAny,
+    generation: IgnoredAny,
+}
+
+/// Returns whether `source` is a `--members-json` file of any version.
+pub(crate) fn is_member_list(source: impl Read) -> bool {
+    serde_json::from_reader::<_, File<Vec<AnyMember>>>(BufReader::new(source)).is_ok()
 }
 
 /// Returns the contents of the `--members-json` file for the node's current view.

@@ -1,6 +1,7 @@
 //! The files that the agent writes.
 
 pub(crate) mod atomic_file;
+mod backup;
 pub(crate) mod files;
 pub(crate) mod members_json;
 pub(crate) mod snapshot;

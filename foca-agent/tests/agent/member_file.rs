@@ -1,6 +1,9 @@
-//! Recovery of the member file from deletion, write errors and bind mounts.
+//! Recovery of the member file from deletion, write errors and bind mounts, and backups of the
+//! files that it replaces.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 
 use crate::harness::{
     Agent, KillOnDrop, TIMEOUT, command, directory, run_to_completion, wait_until,
@@ -136,8 +139,7 @@ fn mounted_file_is_written_in_place() {
         fs::read_to_string(&outside).expect("the path exists"),
         a.file()
     );
-    let names = fs::read_dir(&directory).expect("the path exists").count();
-    assert_eq!(names, 3, "nothing is left beside the files");
+    assert_eq!(names(&directory), ["a", "a.backup-1", "b", "outside"]);
 }
 
 #[test]
@@ -169,5 +171,128 @@ fn mistyped_path_changes_no_other_file() {
             assert_eq!(text, "the last list", "{path:?} with a mistyped {mistyped}");
         }
         assert!(!directory.join("state").exists(), "{mistyped}");
+    }
+}
+
+fn names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).expect("a directory");
+    let mut names: Vec<_> = entries
+        .map(|entry| entry.expect("readable").file_name())
+        .map(|name| name.into_string().expect("UTF-8"))
+        .collect();
+    names.sort();
+    names
+}
+
+/// Runs an agent with `-f members` until it listens, and returns its warnings about member lists.
+fn warnings_at_start(directory: &Path, extra_args: &[&str]) -> Vec<String> {
+    let mut run = command(&["run", "127.0.0.1:0", "--control", "none"]);
+    run.args(extra_args).current_dir(directory);
+    let agent = Agent::spawn(run, directory.join("members"));
+    agent.wait_for_file(&[agent.addr]);
+    agent.signal("TERM");
+    let (code, log) = agent.wait_for_exit(TIMEOUT);
+    assert_eq!(code, Some(0), "{log}");
+    let warnings = log
+        .lines()
+        .filter(|line| line.contains("not a member list"));
+    warnings.map(str::to_owned).collect()
+}
+
+#[test]
+fn foreign_file_gets_one_backup_per_content() {
+    let directory = directory("foreign");
+    let path = directory.join("members");
+    let replace = |contents: &[u8], backup: &str| {
+        fs::write(&path, contents).expect("a file");
+        fs::set_permissions(&path, Permissions::from_mode(0o640)).expect("our file");
+        let warnings = warnings_at_start(&directory, &[]);
+        assert!(
+            warnings.len() == 1 && warnings[0].contains(backup),
+            "{warnings:?}"
+        );
+        let backup = directory.join(backup);
+        assert_eq!(fs::read(&backup).expect("a backup"), contents);
+        let mode = fs::metadata(backup).expect("a backup").permissions().mode();
+        assert_eq!(mode & 0o7777, 0o640);
+    };
+    replace(b"cluster = 'prod'\n", "members.backup-1");
+    replace(b"127.0.0.1:1\n\xff", "members.backup-2");
+    replace(b"cluster = 'prod'\n", "members.backup-1");
+    fs::remove_file(directory.join("members.backup-1")).expect("a backup");
+    replace(b"127.0.0.1:1\n\xff", "members.backup-2");
+    assert_eq!(warnings_at_start(&directory, &[]), [""; 0]);
+    assert_eq!(names(&directory), ["members", "members.backup-2"]);
+
+    // This link would seem to have the same contents.
+    std::os::unix::fs::symlink(&path, directory.join("members.backup-1")).expect("a link");
+    replace(b"new", "members.backup-3");
+}
+
+#[test]
+fn members_json_backs_up_other_json() {
+    let directory = directory("foreign-json");
+    let state = r#"{"members":[],"down":[],"tags":{"drain":"yes"}}"#;
+    for (number, text) in (1..).zip([state, r#"{"members":[{"name":"a"}]}"#]) {
+        fs::write(directory.join("json"), text).expect("a file");
+        let warnings = warnings_at_start(&directory, &["--members-json", "json"]);
+        assert_eq!(warnings.len(), 1, "{warnings:?}");
+        let backup = fs::read_to_string(directory.join(format!("json.backup-{number}")));
+        assert_eq!(backup.expect("a backup"), text);
+    }
+    let warnings = warnings_at_start(&directory, &["--members-json", "json"]);
+    assert_eq!(warnings, [""; 0]);
+}
+
+#[test]
+fn check_warns_about_foreign_files_and_changes_nothing() {
+    let directory = directory("foreign-check");
+    let leftover = ".file.0123456789abcdef.tmp";
+    fs::write(directory.join(leftover), "").expect("a file");
+    let warns = |contents: &[u8]| {
+        fs::write(directory.join("file"), contents).expect("a file");
+        let mut check = command(&["run", "127.0.0.1:0", "--check", "-f", "file"]);
+        check.current_dir(&directory);
+        let output = run_to_completion(TIMEOUT, check);
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(names(&directory), [leftover, "file"]);
+        assert_eq!(fs::read(directory.join("file")).expect("a file"), contents);
+        String::from_utf8_lossy(&output.stderr).contains("not a member list")
+    };
+    assert!(warns(b"cluster = 'prod'\n"));
+    for empty_or_list in ["", "\r\n", "{\"members\":[]}\n", "[fe80::1%2]:7946\n"] {
+        assert!(!warns(empty_or_list.as_bytes()), "{empty_or_list:?}");
+    }
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../ci/compat/files");
+    for release in names(&stored) {
+        let release = stored.join(release);
+        for name in names(&release) {
+            let contents = fs::read(release.join(&name)).expect("a file");
+            let is_list = name.starts_with("members");
+            assert_eq!(warns(&contents), !is_list, "{name} of {release:?}");
+        }
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn full_disk_loses_the_backup_and_leftovers_but_not_the_start() {
+    use crate::namespace::{is_isolated, run};
+    if !is_isolated("member_file::full_disk_loses_the_backup_and_leftovers_but_not_the_start") {
+        return;
+    }
+    let directory = directory("full-disk");
+    // Pages have up to 64 KiB. The leftover fills the disk. Its space is too little for the first
+    // backup, and just enough for the second, which would leave none for the member list.
+    for kib in [128, 64] {
+        run(&format!(
+            "mount -t tmpfs -o size={}k tmpfs {directory:?} && cd {directory:?} &&
+            head -c {kib}k /dev/zero >members &&
+            head -c 64k /dev/zero >.members.0123456789abcdef.tmp",
+            kib + 64
+        ));
+        let warnings = warnings_at_start(&directory, &[]).concat();
+        assert!(warnings.contains("the backup failed"), "{warnings}");
+        assert_eq!(names(&directory), ["members"]);
     }
 }

@@ -1,0 +1,128 @@
+//! Backups of foreign files that `-f` or `--members-json` would replace.
+//!
+//! Other programs take their configuration from `-f`, so the mistake is likely. The agent starts
+//! anyway, because scripts create these files with a placeholder.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, BufReader, ErrorKind, Read as _};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use tracing::warn;
+
+use crate::persist::atomic_file::{AtomicFile, keep_owner};
+use crate::persist::members_json;
+use crate::util::text_file;
+
+/// Size limit of a list of addresses, which is enough for 300,000 members.
+const ADDRESSES_BYTES_MAX: u64 = 16 * 1_024 * 1_024;
+
+/// Warns if `file` has contents that no agent wrote, and copies them to a backup.
+pub(crate) fn back_up_foreign(file: &AtomicFile) {
+    let path = file.path();
+    if !is_foreign(path) {
+        return;
+    }
+    let outcome = match find_backup(file).map_or_else(|| create_backup(file), Ok) {
+        Ok(backup) => format!("its contents are kept in {backup:?}"),
+        Err(error) => format!("its contents are lost, because the backup failed: {error}"),
+    };
+    warn_replaced(path, &outcome);
+}
+
+/// Warns like [`back_up_foreign`], but writes nothing.
+pub(crate) fn report_foreign(file: &AtomicFile) {
+    if is_foreign(file.path()) {
+        warn_replaced(file.path(), "a start makes a backup first");
+    }
+}
+
+fn warn_replaced(path: &Path, outcome: &str) {
+    warn!(
+        "{path:?} is not a member list, and is replaced by one: {outcome}; -f and --members-json \
+         name output files, and --config the config file"
+    );
+}
+
+/// Returns whether the file exists, and is neither empty nor a member list in either format.
+fn is_foreign(path: &Path) -> bool {
+    let is_address = |line: &str| line.parse::<SocketAddr>().is_ok();
+    let has_addresses = || {
+        let text = text_file::read(path, ADDRESSES_BYTES_MAX);
+        text.is_ok_and(|text| text.split_whitespace().all(is_address))
+    };
+    fs::metadata(path).is_ok_and(|metadata| metadata.len() > 0)
+        && !File::open(path).is_ok_and(members_json::is_member_list)
+        && !has_addresses()
+}
+
+/// Returns the name of every backup of `path`, without its number.
+fn backup_prefix(path: &Path) -> OsString {
+    let mut prefix = path.file_name().unwrap_or_default().to_owned();
+    prefix.push(".backup-");
+    prefix
+}
+
+/// Returns an earlier backup that has the same contents as `file`.
+fn find_backup(file: &AtomicFile) -> Option<PathBuf> {
+    let prefix = backup_prefix(file.path());
+    let mut entries = fs::read_dir(file.directory()).ok()?.flatten();
+    let backup = entries.find(|entry| {
+        let name = entry.file_name();
+        // A link could lead to the file that is about to be replaced.
+        name.as_encoded_bytes()
+            .starts_with(prefix.as_encoded_bytes())
+            && entry.file_type().is_ok_and(|kind| kind.is_file())
+            && have_same_contents(&entry.path(), file.path())
+    });
+    Some(file.path().with_file_name(backup?.file_name()))
+}
+
+fn have_same_contents(a: &Path, b: &Path) -> bool {
+    let (Ok(a), Ok(b)) = (File::open(a), File::open(b)) else {
+        return false;
+    };
+    // The values of the two errors differ, so that a failed read never counts as a match.
+    let a = BufReader::new(a).bytes().map(|byte| byte.or(Err('a')));
+    let b = BufReader::new(b).bytes().map(|byte| byte.or(Err('b')));
+    a.eq(b)
+}
+
+/// Copies the file to the first unused backup name, and returns that.
+fn create_backup(file: &AtomicFile) -> io::Result<PathBuf> {
+    let path = file.path();
+    let mut original = File::open(path)?;
+    let mut options = File::options();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let mut number = 1_u64;
+    let (backup, copy) = loop {
+        let mut name = backup_prefix(path);
+        name.push(number.to_string());
+        let backup = path.with_file_name(name);
+        match options.open(&backup) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+            opened => break (backup, opened?),
+        }
+    };
+    // The backup must not take the space that the agent needs to start.
+    let copied = copy_file(&mut original, copy).and_then(|()| file.probe(members_json::EMPTY));
+    if let Err(error) = copied {
+        let _ = fs::remove_file(&backup);
+        return Err(error);
+    }
+    Ok(backup)
+}
+
+fn copy_file(original: &mut File, mut copy: File) -> io::Result<()> {
+    let metadata = original.metadata()?;
+    // With another owner or group, the same mode would admit other users. The copy stays private
+    // then, because it can be a secret.
+    if keep_owner(&copy, &metadata).is_ok() {
+        copy.set_permissions(metadata.permissions())?;
+    }
+    io::copy(original, &mut copy)?;
+    copy.sync_all()
+}
