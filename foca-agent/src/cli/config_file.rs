@@ -28,6 +28,9 @@ const NOT_TAGS: [&str; 3] = [BIND, "announce", "plaintext"];
 /// Option names that are also common tag keys. Using one as a key under `[tag]` causes no warning.
 const CUSTOMARY_TAGS: [&str; 3] = ["http", "name", "state"];
 
+/// Keys that cause a warning under `[tag]`, because their value is probably the cluster's secret.
+const SECRET_KEYS: [&str; 2] = ["secret", "foca-secret"];
+
 /// Values such as `off` that seem to disable an option but, if the option takes a path, are read as
 /// a file name.
 const DISABLING: [&str; 4] = ["false", "no", "none", "off"];
@@ -326,6 +329,13 @@ impl<'a> Parser<'a> {
                 self.warnings.push(misplaced);
             }
         }
+        if is_section && SECRET_KEYS.contains(&&*normalize(name)) {
+            self.warnings.push(diagnostic(format!(
+                "{name} is below [tag], so every member and the HTTP routes can read it: if it is \
+                 the cluster's secret, rotate it and use secret-file; otherwise write tags as \
+                 tag = {{ {name} = \"...\" }}"
+            )));
+        }
         match text {
             _ if name.contains('=') => Err(diagnostic(format!(
                 "the tag key {name:?} cannot contain `=`"
@@ -423,6 +433,12 @@ impl<'a> Parser<'a> {
                 && values.iter().any(|value| value.trim() != given)
             {
                 let problem = format!("name is overridden by --name {given}: remove one of them");
+                self.warnings
+                    .push(Diagnostic::new(key.span().start, problem));
+            }
+            if name == HANDLER && !values.is_empty() {
+                let problem = "--handler replaces every handler of this file: to run both, move \
+                               it into the file";
                 self.warnings
                     .push(Diagnostic::new(key.span().start, problem));
             }
@@ -670,6 +686,33 @@ mod tests {
             let file = load(text, &["--name", "host"]).expect(text);
             assert_eq!(file.warnings.len(), warnings, "{text}: {:?}", file.warnings);
         }
+    }
+
+    #[test]
+    fn secret_below_tag_causes_a_warning_without_its_value() {
+        for key in ["secret", "Secret", "FOCA_SECRET"] {
+            let file = load(&format!("[tag]\n{key} = 'hunter2'"), &[]).expect(key);
+            let [warning] = &file.warnings[..] else {
+                panic!("{key}: {:?}", file.warnings);
+            };
+            assert!(warning.contains("rotate") && !warning.contains("hunter2"));
+        }
+        let inline = load("tag = { secret = 'no' }", &[]).expect("valid");
+        assert_eq!(inline.warnings, [""; 0]);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn replaced_handlers_cause_a_warning() {
+        let warnings = |text, line| load(text, line).expect(text).warnings;
+        let (text, line) = ("[[handler]]\nrun = 'a'", ["--handler", "b"]);
+        assert!(
+            warnings(text, &line)
+                .concat()
+                .contains("--handler replaces")
+        );
+        assert_eq!(warnings(text, &[]), [""; 0]);
+        assert_eq!(warnings("handler = []", &line), [""; 0]);
     }
 
     #[test]

@@ -238,8 +238,10 @@ fn unquote(value: &str) -> Option<String> {
 /// Returns the text that a line assigns to the secret's variable, in the syntax of any file format.
 fn assigned_secret(line: &str) -> Option<&str> {
     let code = &line[..comment_start(line).unwrap_or(line.len())];
+    // Pasted text can have no-break spaces, zero-width characters and typographic quotes.
+    let is_filler = |char: char| matches!(char, ' ' | '\t' | '"' | '\'') || !char.is_ascii();
     code.match_indices(SECRET).find_map(|(offset, _)| {
-        let rest = line[offset + SECRET.len()..].trim_start_matches([' ', '\t', '"', '\'']);
+        let rest = line[offset + SECRET.len()..].trim_start_matches(is_filler);
         rest.strip_prefix(['=', ':']).map(str::trim_start)
     })
 }
@@ -363,6 +365,9 @@ mod tests {
             "FOCA_SECRET= #hunter2",
             "FOCA_SECRET=hunter2\u{200b},",
             "FOCA_SECRET: hunter2",
+            "FOCA_SECRET\u{a0}= hunter2",
+            "FOCA_SECRET\u{200b}\u{202f}=hunter2",
+            "“FOCA_SECRET”=hunter2",
             "Environment=FOCA_SECRET=hunter2",
         ] {
             let mut warnings = String::new();
