@@ -64,6 +64,13 @@ enum Cause {
     UnusedPattern(String),
 }
 
+/// Whether to look for [`Cause::SimilarValue`], which takes an edit distance for every member.
+#[derive(Clone, Copy)]
+enum SimilarValues {
+    Find,
+    Skip,
+}
+
 impl Finding {
     /// Returns whether a query with this filter is rejected, rather than run with a warning.
     pub const fn is_error(&self) -> bool {
@@ -194,11 +201,7 @@ pub fn check_handler_filters<'a>(
 ) -> Vec<Finding> {
     filters
         .iter()
-        .filter_map(|filter| {
-            let cause = diagnose(filter, members.clone())?;
-            let filter = filter.clone();
-            Some(Finding { filter, cause })
-        })
+        .filter_map(|filter| check_filter(filter, members.clone(), SimilarValues::Find))
         .collect()
 }
 
@@ -216,15 +219,26 @@ pub(crate) fn typo_warning<I: Addressable>(filters: &[Filter], view: &View<I>) -
     let checked = filters.iter().take(CHECKED_FILTERS_MAX).take_while(fits);
     let members = Vec::from_iter(view.roster());
     let tags = members.iter().map(|member| member.iter_tags());
-    check_handler_filters(&filters[..checked.count()], tags)
-        .into_iter()
+    checked
+        .filter_map(|filter| check_filter(filter, tags.clone(), SimilarValues::Skip))
         .find(Finding::is_error)
         .map(|finding| finding.to_string())
+}
+
+fn check_filter<'a>(
+    filter: &Filter,
+    members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
+    similar: SimilarValues,
+) -> Option<Finding> {
+    let cause = diagnose(filter, members, similar)?;
+    let filter = filter.clone();
+    Some(Finding { filter, cause })
 }
 
 fn diagnose<'a>(
     filter: &Filter,
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
+    similar: SimilarValues,
 ) -> Option<Cause> {
     let key = filter.key();
     let values: BTreeSet<&str> = members
@@ -282,7 +296,10 @@ fn diagnose<'a>(
     find(&is_decorated)
         .map(Cause::DecoratedValue)
         .or_else(|| foreign().map(Cause::ForeignPattern))
-        .or_else(|| find(&is_similar).map(Cause::SimilarValue))
+        .or_else(|| match similar {
+            SimilarValues::Find => find(&is_similar).map(Cause::SimilarValue),
+            SimilarValues::Skip => None,
+        })
         .or_else(|| patterns().next().map(Cause::UnusedPattern))
 }
 
@@ -439,6 +456,16 @@ mod tests {
         ] {
             assert!(check(filter).expect(filter).is_error(), "{filter}");
         }
+    }
+
+    #[test]
+    fn similar_values_can_be_skipped() {
+        let filter = "role!=bd".parse().expect("valid");
+        let members = [[("role", "db")].into_iter()].into_iter();
+        let cause = |similar| diagnose(&filter, members.clone(), similar);
+        let expected = Cause::SimilarValue("db".to_owned());
+        assert_eq!(cause(SimilarValues::Find), Some(expected));
+        assert_eq!(cause(SimilarValues::Skip), None);
     }
 
     #[test]

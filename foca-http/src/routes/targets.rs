@@ -14,6 +14,9 @@ use crate::params::Params;
 use crate::routes::members::state_name;
 use crate::{Filter, Problem};
 
+/// Size limit of the warning header, because proxies reject a response with large headers.
+const WARNING_BYTES_MAX: usize = 1_024;
+
 #[derive(Serialize)]
 struct Group {
     targets: [String; 1],
@@ -67,10 +70,25 @@ where
         });
     let mut response = build_response("application/json", Body::list("[", groups, "]\n"));
     // Prometheus requires the body to be a list, and would keep stale targets after an error.
-    if let Some(warning) = warning.and_then(|text| HeaderValue::try_from(text).ok()) {
+    if let Some(warning) = warning.and_then(|text| to_header(&text)) {
         response.headers_mut().insert("foca-warning", warning);
     }
     Ok(response)
+}
+
+/// Escapes all but printable ASCII, which is all that a header can hold, and shortens long text.
+fn to_header(text: &str) -> Option<HeaderValue> {
+    let mut escaped = String::new();
+    for char in text.chars() {
+        match char {
+            ' '..='~' => escaped.push(char),
+            _ => escaped.extend(char.escape_unicode()),
+        }
+    }
+    if escaped.len() > WARNING_BYTES_MAX {
+        escaped.replace_range(WARNING_BYTES_MAX - 3.., "...");
+    }
+    HeaderValue::try_from(escaped).ok()
 }
 
 fn group<I: Addressable>(member: &MemberView<I>, source: &TargetSource) -> Option<Group> {

@@ -93,6 +93,30 @@ fn list_in_a_literal_filter_gets_a_warning() {
     assert_eq!(get("role=db,dns").body, "{\"members\":[]}\n");
 }
 
+#[test]
+fn warning_header_is_escaped_and_shortened() {
+    let cluster = TestCluster::new(Limits::default());
+    let long = "ü".repeat(400);
+    let _db = cluster.join(&[("site", "zürich"), ("long", &format!("a{long}"))]);
+    cluster.wait("/v1/members?tag=site!=", |response| {
+        (names(response).len() == 1).then_some(())
+    });
+    let warning = |filter: &str| {
+        let head = cluster
+            .get(&format!("/v1/targets?port=1&tag={filter}"))
+            .head;
+        let header = head.lines().find_map(|line| {
+            let (name, value) = line.split_once(": ")?;
+            name.eq_ignore_ascii_case("foca-warning").then_some(value)
+        });
+        header.expect("a warning").to_owned()
+    };
+    let escaped = warning("site=Z%C3%BCrich");
+    assert!(escaped.contains(r#"mean "site=z\u{fc}rich"?"#), "{escaped}");
+    let shortened = warning("long=A*");
+    assert!(shortened.len() == 1_024 && shortened.ends_with("..."));
+}
+
 /// The check takes time for each item of a list and each member, and anyone may send a request.
 #[test]
 fn typos_are_checked_in_the_first_filters_only() {
