@@ -223,7 +223,9 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             if self.stall_log.admit(now) {
                 tracing::warn!(
                     "this process was stalled for at least {:.1} s, so peers may have declared \
-                     it down: it was stopped, suspended or blocked by a task",
+                     it down: it was stopped or suspended, or a task blocked its executor; run \
+                     blocking code in `spawn_blocking` or on a thread, and allow for other pauses \
+                     with a pause tolerance",
                     stalled_for.as_secs_f32()
                 );
             }
