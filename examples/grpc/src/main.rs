@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The `kv` program: a server, or a client that reads commands from standard input.
 
-use std::io;
+use std::io::{self, BufRead as _};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use foca_grpc_example::{Result, client, cluster};
 use tokio::signal::unix::{SignalKind, signal};
 #[cfg(windows)]
 use tokio::signal::windows::ctrl_close;
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tonic::transport::server::TcpIncoming;
 
@@ -26,7 +27,9 @@ async fn run_server(bind: &str, seeds: &[String]) -> Result<()> {
     let node = cluster::start(bind, seeds, Some(incoming.local_addr()?.port())).await?;
     let server = Arc::new(Server::new(node.clone()));
     let service = KvServer::from_arc(Arc::clone(&server));
+    // A task of its own keeps serving during the leave, because peers call until they know of it.
     let grpc = tonic::transport::Server::builder().serve_with_incoming(service, incoming);
+    let grpc = tokio::spawn(grpc);
     #[cfg(unix)]
     let mut terminated = signal(SignalKind::terminate())?;
     #[cfg(windows)]
@@ -45,7 +48,7 @@ async fn run_server(bind: &str, seeds: &[String]) -> Result<()> {
     let outcome = tokio::select! {
         outcome = server.rebalance() => outcome,
         outcome = drain => outcome,
-        outcome = grpc => outcome.map_err(Into::into),
+        outcome = grpc => outcome?.map_err(Into::into),
     };
     node.leave_gracefully(LEAVE_TIMEOUT).await?;
     outcome
@@ -54,9 +57,14 @@ async fn run_server(bind: &str, seeds: &[String]) -> Result<()> {
 async fn run_client(bind: &str, seeds: &[String]) -> Result<()> {
     let node = cluster::start(bind, seeds, None).await?;
     let channel = client::discover(&node);
-    // This blocks only the main thread, which runs no other task.
-    for line in io::stdin().lines().map_while(io::Result::ok) {
-        let mut parts = line.splitn(2, '=');
+    // A blocking read in async code could stall the node's driver.
+    let read_line = || io::stdin().lock().split(b'\n').next();
+    while let Some(Ok(line)) = spawn_blocking(read_line).await? {
+        let Ok(line) = str::from_utf8(&line) else {
+            eprintln!("error: the line is not in UTF-8");
+            continue;
+        };
+        let mut parts = line.trim_end_matches('\r').splitn(2, '=');
         match client::execute(&node, &channel, parts.next().unwrap_or(""), parts.next()).await {
             Ok(reply) => println!("{}: {:?}", reply.holder, reply.value),
             Err(status) => eprintln!("error: {}", status.message()),

@@ -79,7 +79,13 @@ async fn publish_with_ttl(
 ) -> Result<()> {
     loop {
         match timeout(ttl, values.recv()).await {
-            Ok(Some(value)) => node.set_tag(key, value)?,
+            Ok(Some(value)) => {
+                // Returning here would leave the previous value published forever.
+                if let Err(error) = node.set_tag(key, value) {
+                    eprintln!("cannot publish {key}: {error}");
+                    node.remove_tag(key)?;
+                }
+            }
             Ok(None) => return Ok(node.remove_tag(key)?),
             Err(_expired) => node.remove_tag(key)?,
         }
@@ -252,6 +258,10 @@ async fn tag_expires_after_its_last_refresh() -> Result<()> {
 
         sender.send("8".to_owned()).await?;
         node.wait_until(job_is("8")).await?;
+        sender.send("too long".repeat(10_000)).await?;
+        node.wait_until(job_is("")).await?;
+        sender.send("9".to_owned()).await?;
+        node.wait_until(job_is("9")).await?;
         drop(sender);
         node.wait_until(job_is("")).await?;
         assert_eq!(start.elapsed().as_secs(), 15);

@@ -23,9 +23,10 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 #[cfg(windows)]
 use tokio::signal::windows::ctrl_close;
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-type Result<T> = std::result::Result<T, Box<dyn Error>>;
+type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 type Builder = NodeConfig<NodeId, PostcardCodec>;
 
 fn configure(config: Builder, name: &str) -> Builder {
@@ -38,6 +39,8 @@ fn configure(config: Builder, name: &str) -> Builder {
 async fn start(name: &str, bind: &str, seeds: &[String]) -> Result<Handle> {
     let addrs = Addresses::new().bind(bind)?.seeds(seeds)?;
     let (node, _driver) = join(addrs, |config| configure(config, name)).await?;
+    // Peers send queries as soon as they see the tag `role`, even before this node is ready.
+    tokio::spawn(keep_counts(node.clone()));
     let view = node.ready().await?;
     println!("{} members", view.len());
     Ok(node)
@@ -72,16 +75,27 @@ async fn nearest_owner(node: &Handle, word: &str) -> Option<(NodeId, Option<Dura
     Some((nearest.id, node.rtt(nearest)))
 }
 
-async fn reset_hourly(node: &Handle) -> Result<()> {
+const HOUR: Duration = Duration::from_secs(3600);
+
+async fn lead(node: &Handle, period: Duration, job: fn(&Handle) -> Result<()>) -> Result<()> {
     let mut election = node.election(|member| member.tag("role") == "counter");
     loop {
         election.elected().await?;
-        sleep(Duration::from_secs(3600)).await;
+        sleep(period).await;
         // Another member may have taken over meanwhile.
-        if election.leadership().is_some() {
-            node.send_event(&NamedEvent::new("reset", ""))?;
+        if election.leadership().is_none() {
+            continue;
+        }
+        let node = node.clone();
+        if let Err(error) = spawn_blocking(move || job(&node)).await? {
+            eprintln!("the job failed: {error}");
         }
     }
+}
+
+/// The leader's job. It may block, for example to write a report first.
+fn reset(node: &Handle) -> Result<()> {
+    Ok(node.send_event(&NamedEvent::new("reset", ""))?)
 }
 
 async fn count(node: &Handle, word: &str) -> Result<u64> {
@@ -91,7 +105,7 @@ async fn count(node: &Handle, word: &str) -> Result<u64> {
     Ok(String::from_utf8(response.await?)?.parse()?)
 }
 
-async fn keep_counts(node: &Handle) -> Result<()> {
+async fn keep_counts(node: Handle) {
     let mut counts = HashMap::<Vec<u8>, u64>::new();
     let mut queries = node.queries();
     let mut events = node.user_events::<NamedEvent>();
@@ -100,14 +114,19 @@ async fn keep_counts(node: &Handle) -> Result<()> {
             Some(query) = queries.next() => if query.name == "count" {
                 let count = counts.entry(query.payload.clone()).or_default();
                 *count += 1;
-                query.respond(count.to_string())?;
+                if let Err(error) = query.respond(count.to_string()) {
+                    eprintln!("cannot respond: {error}");
+                }
             },
             Some(event) = events.next() => if event.value.name == "reset" {
                 counts.clear();
             },
-            else => return Err("the node has stopped".into()),
+            // Both streams end when the node has left.
+            else => return,
         }
-        publish_load(node, counts.len())?;
+        if let Err(error) = publish_load(&node, counts.len()) {
+            eprintln!("cannot publish the load: {error}");
+        }
     }
 }
 
@@ -134,8 +153,7 @@ async fn terminated() -> io::Result<()> {
 async fn run(node: &Handle, listener: TcpListener) -> Result<()> {
     let outcome = tokio::select! {
         outcome = log_changes(node) => outcome,
-        outcome = keep_counts(node) => outcome,
-        outcome = reset_hourly(node) => outcome,
+        outcome = lead(node, HOUR, reset) => outcome,
         outcome = serve_dashboard(node, listener) => outcome,
         outcome = terminated() => outcome.map_err(Into::into),
         outcome = tokio::signal::ctrl_c() => outcome.map_err(Into::into),
@@ -232,9 +250,8 @@ mod simulation {
                 .random_seed(host.into());
             let config = configure(config, &format!("counter{host}"));
             let driver = DriverMachine::start(config, network.now())?;
-            let node = driver.handle().clone();
-            nodes.push(node.clone());
-            tokio::spawn(async move { keep_counts(&node).await.expect("the service runs") });
+            nodes.push(driver.handle().clone());
+            tokio::spawn(keep_counts(driver.handle().clone()));
             network.insert(addr(host), driver);
         }
         run_for(&mut network, Duration::from_secs(5)).await;
@@ -260,9 +277,15 @@ mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::{SocketAddr, TcpStream};
     use std::process::{self, Command};
+    use std::thread;
+    use std::time::Instant;
+
+    use foca_runtime_tokio::QueryError;
+    use tokio::time::timeout;
 
     use super::*;
 
+    const TIMEOUT: Duration = Duration::from_secs(60);
     const PAGE: &str = include_str!("../../../docs/GUIDE.md");
 
     #[test]
@@ -310,7 +333,7 @@ mod tests {
         wait_for_words(nodes[0], 0).await?;
         assert_eq!(count(nodes[1], "apple").await?, 1);
 
-        let members = tokio::task::spawn_blocking(move || get(http, "/v1/members")).await??;
+        let members = spawn_blocking(move || get(http, "/v1/members")).await??;
         assert!(members.contains(r#""name":"b""#), "{members}");
         let kill = format!("kill -TERM {}", process::id());
         assert!(Command::new("sh").args(["-c", &kill]).status()?.success());
@@ -329,12 +352,7 @@ mod tests {
             updates.next().await;
             let client = use_then_terminate([&a, &b], http);
             // Only `a` handles the signal, so that `b` sees it leave.
-            let both = async { tokio::try_join!(run(&a, listener), client) };
-            tokio::select! {
-                biased;
-                outcome = keep_counts(&b) => outcome?,
-                outcome = both => outcome.map(drop)?,
-            }
+            tokio::try_join!(run(&a, listener), client)?;
             let has_left = |change: &Change| matches!(change, Change::Gone(_, GoneReason::Left));
             while let Some(update) = updates.next().await {
                 if update.changes.iter().any(has_left) {
@@ -343,7 +361,7 @@ mod tests {
             }
             Err("b has stopped".into())
         };
-        tokio::time::timeout(Duration::from_secs(60), test).await?
+        timeout(TIMEOUT, test).await?
     }
 
     #[tokio::test(start_paused = true)]
@@ -351,10 +369,80 @@ mod tests {
         let node = start("a", "127.0.0.1:0", &[]).await?;
         let mut events = node.user_events::<NamedEvent>();
         tokio::select! {
-            outcome = reset_hourly(&node) => outcome?,
+            outcome = lead(&node, HOUR, reset) => outcome?,
             event = events.next() => assert_eq!(event.ok_or("no event")?.value.name, "reset"),
             () = sleep(Duration::from_secs(3610)) => panic!("no reset"),
         }
         Ok(())
+    }
+
+    /// Counts its runs in the tag `runs`, blocks until a peer echoes that number, and fails.
+    fn slow_job(node: &Handle) -> Result<()> {
+        let runs = node.view().me().and_then(|me| me.tag("runs").parse().ok());
+        let runs = (runs.unwrap_or(0) + 1).to_string();
+        node.set_tag("runs", &runs)?;
+        let start = Instant::now();
+        while !node.view().iter().any(|member| member.tag("seen") == runs) {
+            assert!(start.elapsed() < TIMEOUT / 2, "the driver is blocked");
+            thread::sleep(Duration::from_millis(10));
+        }
+        Err("no disk".into())
+    }
+
+    /// The runtime has one thread, which both drivers need while the job blocks.
+    #[tokio::test]
+    async fn slow_or_failed_job_stops_neither_the_driver_nor_the_loop() -> Result<()> {
+        let a = start("a", "127.0.0.1:0", &[]).await?;
+        let seeds = [a.identity().socket_addr().to_string()];
+        let b = start("b", "127.0.0.1:0", &seeds).await?;
+        let observe = async {
+            for runs in ["1", "2"] {
+                let is_running = |view: &View| view.iter().any(|m| m.tag("runs") == runs);
+                b.wait_until(is_running).await?;
+                count(&b, "apple").await?;
+                b.set_tag("seen", runs)?;
+            }
+            // The runtime cannot shut down before the second run has seen its echo.
+            let has_echo = |view: &View| view.iter().any(|m| m.tag("seen") == "2");
+            a.wait_until(has_echo).await?;
+            assert!(b.view().me().is_some_and(|me| me.tag("runs").is_empty()));
+            Ok(())
+        };
+        let period = Duration::from_millis(100);
+        tokio::select! {
+            outcome = lead(&a, period, slow_job) => panic!("the leader stopped: {outcome:?}"),
+            outcome = lead(&b, period, slow_job) => panic!("the follower stopped: {outcome:?}"),
+            outcome = timeout(TIMEOUT, observe) => outcome?,
+        }
+    }
+
+    #[tokio::test]
+    async fn restart_under_queries_declines_none() -> Result<()> {
+        let addrs = Addresses::new().bind("127.0.0.1:0")?;
+        let (client, _driver) = join(addrs, |config| config.cluster("guide")).await?;
+        let seeds = [client.identity().socket_addr().to_string()];
+        let send_queries = async {
+            loop {
+                let outcome = count(&client, "apple").await;
+                // A query that is under way when its member departs fails too, with another error.
+                let error = outcome.err().and_then(|error| error.downcast().ok());
+                assert_ne!(error, Some(Box::new(QueryError::Unanswered)));
+                sleep(Duration::from_millis(1)).await;
+            }
+        };
+        let restart = async {
+            for _ in 0..3 {
+                let node = start("a", "127.0.0.1:0", &seeds).await?;
+                wait_for_words(&node, 1).await?;
+                // The leave has to flush this event, and so takes longer.
+                reset(&node)?;
+                node.leave_gracefully(TIMEOUT).await?;
+            }
+            Ok(())
+        };
+        tokio::select! {
+            never = send_queries => never,
+            outcome = timeout(TIMEOUT, restart) => outcome?,
+        }
     }
 }
