@@ -13,6 +13,10 @@ use tokio::signal::unix::SignalKind;
 /// The default timeout for a condition in a test.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
+/// The timeout for work whose duration no test is about, such as starting a program. It only guards
+/// against a hang, so it allows for a very busy machine.
+pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(150);
+
 /// The interval at which conditions are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -81,7 +85,7 @@ pub(crate) fn check_tool(tool: &str, probe: &[&str], is_required: bool) -> bool 
     // `env` turns a missing program into an exit code.
     let mut command = Command::new("env");
     command.args(probe);
-    if run_to_completion(TIMEOUT, command).status.success() {
+    if run_to_completion(HANG_TIMEOUT, command).status.success() {
         return true;
     }
     let thread = thread::current();
@@ -269,7 +273,7 @@ impl Agent {
             .expect("the agent starts");
         let mut child = KillOnDrop(child);
         let log = Lines::new(child.0.stderr.take().expect("piped"));
-        let addr = wait_until(TIMEOUT, "the agent logs its address", || {
+        let addr = wait_until(HANG_TIMEOUT, "the agent logs its address", || {
             log.snapshot().iter().find_map(|line| bound_addr(line))
         });
         Self {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::UdpSocket;
 
-use crate::harness::{TIMEOUT, command, directory, run_to_completion};
+use crate::harness::{HANG_TIMEOUT, TIMEOUT, command, directory, run_to_completion};
 
 /// Asserts that `foca-agent run` with these arguments exits with `code` and prints only the error
 /// `line`.
@@ -164,7 +164,7 @@ fn file_with_two_purposes_is_rejected_and_kept() {
     let (file, link) = (directory.join("file"), directory.join("link"));
     std::os::unix::fs::symlink(&file, &link).expect("a link");
     let [file_path, link_path] = [&file, &link].map(|path| path.to_str().expect("UTF-8"));
-    let (tags, secret, config) = ("zone=a\n", "a long enough passphrase\n", "cluster = 'c'\n");
+    let (tags, secret, config) = ("zone=a\n", &*"1".repeat(64), "cluster = 'c'\n");
     for (read, text, written) in [
         ("--tags", tags, "--state"),
         ("--tags", tags, "-f"),
@@ -178,7 +178,7 @@ fn file_with_two_purposes_is_rejected_and_kept() {
         let options = [read, file_path, written, link_path];
         for extra_args in [&["--check"][..], &[]] {
             let arguments = [&["run", "127.0.0.1:0"], &options[..], extra_args].concat();
-            let output = run_to_completion(TIMEOUT, command(&arguments));
+            let output = run_to_completion(HANG_TIMEOUT, command(&arguments));
             let error = String::from_utf8(output.stderr).expect("UTF-8");
             assert_eq!(output.status.code(), Some(7), "{arguments:?}: {error}");
             assert!(error.contains("needs a file of its own"), "{error}");

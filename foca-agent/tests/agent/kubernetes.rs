@@ -4,10 +4,13 @@
 mod pods;
 
 use std::process::Command;
+use std::sync::OnceLock;
 
 use serde_json::Value;
 
-use crate::harness::{TIMEOUT, command, directory, has_tool, run_to_completion};
+use crate::harness::{
+    HANG_TIMEOUT, command, directory, has_tool, is_in_namespace, run_to_completion,
+};
 
 const TO_JSON: &str =
     "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";
@@ -23,22 +26,19 @@ struct Manifest {
 }
 
 impl Manifest {
-    /// Parses a manifest, or returns `None` if the test is skipped.
-    fn load(file: &str) -> Option<Self> {
-        if !has_tool("PyYAML", &["python3", "-c", "import yaml"]) {
-            return None;
-        }
+    /// Parses a manifest. Call [`has_pyyaml`] first.
+    fn load(file: &str) -> Self {
         let path = format!("{}/{file}", env!("CARGO_MANIFEST_DIR"));
         let mut python = Command::new("python3");
         python.args(["-c", TO_JSON, &path]);
-        let parsed = run_to_completion(TIMEOUT, python);
+        let parsed = run_to_completion(HANG_TIMEOUT, python);
         let mut objects: Value = serde_json::from_slice(&parsed.stdout).expect("YAML");
         let mut take = |index| objects.get_mut(index).map_or(Value::Null, Value::take);
-        Some(Self {
+        Self {
             service: take(0_usize),
             workload: take(1),
             budget: take(2),
-        })
+        }
     }
 
     fn pod(&self) -> &Value {
@@ -82,6 +82,14 @@ impl Manifest {
     }
 }
 
+/// Returns whether manifests can be parsed. It asks Python only once, because that starts slowly.
+fn has_pyyaml() -> bool {
+    static FOUND: OnceLock<bool> = OnceLock::new();
+    let find = || has_tool("PyYAML", &["python3", "-c", "import yaml"]);
+    // The process that created the namespace has asked.
+    is_in_namespace() || *FOUND.get_or_init(find)
+}
+
 fn text(value: &Value) -> &str {
     value.as_str().expect("a string")
 }
@@ -92,9 +100,10 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 
 #[test]
 fn manifest_is_valid() {
-    let Some(manifest) = Manifest::load("kubernetes.yml") else {
+    if !has_pyyaml() {
         return;
-    };
+    }
+    let manifest = Manifest::load("kubernetes.yml");
     check(&manifest);
     let spec = &manifest.workload["spec"];
     // Under the default policy, the first pod would wait forever for a second one.
@@ -107,7 +116,8 @@ fn manifest_is_valid() {
 
 #[test]
 fn daemon_set_is_valid() {
-    if let Some(manifest) = Manifest::load("kubernetes-daemonset.yml") {
+    if has_pyyaml() {
+        let manifest = Manifest::load("kubernetes-daemonset.yml");
         check(&manifest);
         let line = manifest.command_line("a", "10.0.0.5");
         assert!(line.contains(&"--name=a-node".to_owned()), "{line:?}");
@@ -132,7 +142,7 @@ fn check(manifest: &Manifest) {
 
     let service = text(&manifest.service["metadata"]["name"]);
     let directory = directory(&format!("manifest-{service}"));
-    std::fs::write(directory.join("secret.txt"), "a long enough passphrase").expect("a file");
+    std::fs::write(directory.join("secret.txt"), "1".repeat(64)).expect("a file");
     let line = manifest.command_line("foca-0", "10.0.0.5");
     assert!(line.contains(&format!("--announce={service}")), "{line:?}");
     let arguments = line[1..]
@@ -140,7 +150,7 @@ fn check(manifest: &Manifest) {
         .map(|word| word.replace("/etc/foca", ".").replace("/run/foca", "."));
     let mut check = command(&[]);
     check.args(arguments).arg("--check").current_dir(directory);
-    let output = run_to_completion(TIMEOUT, check);
+    let output = run_to_completion(HANG_TIMEOUT, check);
     let report = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{report}");
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 use std::{env, fs};
 
 use crate::harness::{
-    INSIDE, TIMEOUT, check_tool, is_in_namespace, run_to_completion, runtime_directory,
+    HANG_TIMEOUT, INSIDE, check_tool, is_in_namespace, run_to_completion, runtime_directory,
 };
 
 /// Timeout of a whole test inside a namespace.
-const TEST_TIMEOUT: Duration = Duration::from_secs(180);
+const TEST_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The PID namespace ensures that no agent outlives a test that is killed at its deadline.
 const UNSHARE: [&str; 7] = [
@@ -72,7 +72,7 @@ pub(crate) fn is_isolated(name: &str) -> bool {
 pub(crate) fn run(line: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-c", line]);
-    let output = run_to_completion(TIMEOUT, shell);
+    let output = run_to_completion(HANG_TIMEOUT, shell);
     assert!(output.status.success(), "{line}: {output:?}");
 }
 

@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 
-use super::{Manifest, NAMESPACE, list, text};
+use super::{Manifest, NAMESPACE, has_pyyaml, list, text};
 use crate::harness::{KillOnDrop, Lines, TIMEOUT, has_tool, run_to_completion, wait_until};
 use crate::namespace::{is_isolated, run};
 
@@ -81,7 +81,7 @@ impl<'a> Pod<'a> {
         ));
         match volume["secret"]["defaultMode"].as_u64() {
             Some(mode) => run(&format!(
-                "cd {path} && echo 'a long enough passphrase' >secret.txt && \
+                "cd {path} && printf %064d 1 >secret.txt && \
                  chmod {mode:o} secret.txt && mount -o remount,ro {path}"
             )),
             None => assert!(volume["emptyDir"].is_object(), "{volume}"),
@@ -194,7 +194,7 @@ fn scrape(manifest: &Manifest, pods: &[Pod<'_>]) {
 }
 
 fn deploy(network: &Network) {
-    let manifest = Manifest::load("kubernetes.yml").expect("PyYAML is installed");
+    let manifest = Manifest::load("kubernetes.yml");
     let Network { prefix, suffix } = network;
     run("mount -t tmpfs tmpfs /run && ip link add name pods up type bridge");
     run(&format!("ip address add dev pods {prefix}1{suffix}"));
@@ -255,9 +255,7 @@ fn deploy(network: &Network) {
 
 #[test]
 fn pods_form_a_cluster_over_ipv4() {
-    if Manifest::load("kubernetes.yml").is_some()
-        && is_isolated("kubernetes::pods::pods_form_a_cluster_over_ipv4")
-    {
+    if has_pyyaml() && is_isolated("kubernetes::pods::pods_form_a_cluster_over_ipv4") {
         deploy(&Network {
             prefix: "10.244.0.",
             suffix: "/24",
@@ -267,7 +265,7 @@ fn pods_form_a_cluster_over_ipv4() {
 
 #[test]
 fn pods_form_a_cluster_over_ipv6() {
-    if Manifest::load("kubernetes.yml").is_some()
+    if has_pyyaml()
         && has_tool("IPv6", &["test", "-e", "/proc/net/if_inet6"])
         && is_isolated("kubernetes::pods::pods_form_a_cluster_over_ipv6")
     {
