@@ -19,13 +19,19 @@ def join() -> Node:
     return foca_cluster.join("127.0.0.1:0", folder="workers.members", cluster="workers", tags=tags)
 
 
+def job(token: int) -> None:
+    """Do the leader's work. A real job passes the token to its store, which rejects older ones."""
+    print(f"process {os.getpid()} runs the job with token {token}", flush=True)
+
+
 async def work(node: Node) -> None:
     """Run the job every second, if this worker leads."""
     election = node.election(role="worker")
     while True:
-        # A real job passes the token to its store, which rejects writes with an older one.
         token = (await election.elected()).token
-        print(f"process {os.getpid()} runs the job with token {token}", flush=True)
+        # A job that blocks the event loop would hold up all requests. If it raises, `lifespan`
+        # lets another worker lead, and restarts this task.
+        await asyncio.to_thread(job, token)
         await asyncio.sleep(1)
 
 

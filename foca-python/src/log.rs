@@ -18,7 +18,7 @@ type Lines = Arc<Mutex<Waiting>>;
 #[derive(Default)]
 struct Waiting {
     lines: Vec<String>,
-    /// Number of log lines dropped since a line was most recently queued.
+    /// Number of log lines dropped since the queue was last read.
     lost: u64,
 }
 
@@ -67,7 +67,10 @@ impl Log {
     fn poll(&self) -> Option<Vec<String>> {
         self.wakeup.drain();
         let has_ended = Arc::strong_count(&self.lines) == 1;
-        let lines = mem::take(&mut lock(&self.lines).lines);
+        let Waiting { mut lines, lost } = mem::take(&mut *lock(&self.lines));
+        if lost > 0 {
+            lines.push(format!("further warnings that were lost: {lost}"));
+        }
         (has_ended || !lines.is_empty()).then_some(lines)
     }
 
@@ -95,11 +98,7 @@ impl io::Write for Writer {
             waiting.lost += 1;
             return Ok(bytes.len());
         }
-        let mut line = String::from_utf8_lossy(bytes).trim().to_owned();
-        let lost = mem::take(&mut waiting.lost);
-        if lost > 0 {
-            line += &format!(" (earlier warnings that were lost: {lost})");
-        }
+        let line = String::from_utf8_lossy(bytes).trim().to_owned();
         waiting.lines.push(line);
         Ok(bytes.len())
     }

@@ -2,6 +2,7 @@
 
 use std::mem;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -20,9 +21,12 @@ use crate::{EndedError, UnansweredError};
 /// Lamport timestamp.
 type RawEvent = (String, String, Vec<u8>, u32);
 
+/// A user event, and the number of events that its subscriber has missed so far.
+type Delivery = (RawEvent, u64);
+
 /// A subscription to user events.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Events(Pollable<Option<Vec<RawEvent>>>);
+pub(crate) struct Events(Pollable<Option<Vec<Delivery>>>);
 
 impl Events {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
@@ -37,9 +41,8 @@ impl Events {
             )
         };
         let next = Pollable::new(lifecycle, move |cx| {
-            pin!(events.next())
-                .poll(cx)
-                .map(|event| Some(vec![raw(event?)]))
+            let event = pin!(events.next()).poll(cx);
+            event.map(|event| Some(vec![(raw(event?), events.missed())]))
         });
         next.map(Self)
     }
@@ -47,7 +50,7 @@ impl Events {
 
 #[pymethods]
 impl Events {
-    fn poll(&mut self, waker: &Waker) -> PyResult<Option<Vec<RawEvent>>> {
+    fn poll(&mut self, waker: &Waker) -> PyResult<Option<Vec<Delivery>>> {
         self.0.next(waker)
     }
 }
@@ -111,6 +114,8 @@ pub(crate) struct Query {
     timeout: f64,
     /// The query to respond to. It is `None` once a response has been sent.
     open: Mutex<Option<runtime::Query>>,
+    /// Whether `respond` has refused a response, and sent an error instead.
+    is_refused: AtomicBool,
     lifecycle: Arc<Lifecycle>,
 }
 
@@ -122,6 +127,7 @@ impl Query {
             payload: mem::take(&mut question.payload),
             timeout: question.within.as_secs_f64(),
             open: Mutex::new(Some(question)),
+            is_refused: AtomicBool::new(false),
             lifecycle: Arc::clone(lifecycle),
         }
     }
@@ -136,10 +142,13 @@ impl Query {
 
 #[pymethods]
 impl Query {
-    /// Send the response, of at most 1,024 bytes.
+    /// Send the response, of at most 1,024 bytes. A longer one raises `ValueError`, and the sender
+    /// gets that error.
     #[pyo3(signature = (response = Text::Bytes(Vec::new())))]
     fn respond(&self, response: Text) -> PyResult<()> {
-        self.take()?.respond(response.bytes()).map_err(raised)
+        let sent = self.take()?.respond(response.bytes());
+        self.is_refused.store(sent.is_err(), Ordering::Relaxed);
+        sent.map_err(raised)
     }
 
     /// Deprecated alias of `respond`.
@@ -148,9 +157,12 @@ impl Query {
         self.respond(answer)
     }
 
-    /// Send an error response with the given reason.
+    /// Send an error response with the given reason. This does nothing after `respond` has raised
+    /// `ValueError`, because the sender already has that error.
     fn fail(&self, reason: Text) -> PyResult<()> {
-        self.take()?.fail(1, reason.bytes());
+        if !self.is_refused.load(Ordering::Relaxed) {
+            self.take()?.fail(1, reason.bytes());
+        }
         Ok(())
     }
 

@@ -7,9 +7,8 @@ import signal
 import sys
 import time
 import urllib.request
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable
 from pathlib import Path
-from textwrap import indent
 from typing import Any
 
 import foca_cluster
@@ -98,25 +97,56 @@ def test_one_web_worker_runs_the_job(workers: Program) -> None:
     assert len({token for token, _ in runs}) == len(set(runs)) == KILLS + 1
 
 
-def test_readme_listener_runs_until_the_node_leaves() -> None:
+def readme_service() -> dict[str, Any]:
+    """Return the README's service, with a handler that fails unless its payload is a small size."""
     readme = (EXAMPLES.parent / "README.md").read_text()
     blocks = (block.split("```")[0] for block in readme.split("```python\n")[1:])
     (code,) = (block for block in blocks if "await serve()" in block)
-    seen: list[str] = []
+    service = {"asyncio": asyncio, "foca_cluster": foca_cluster, "addr": "127.0.0.1:0"}
+    service["handle"] = lambda name, payload: bytes(int(payload))
+    exec(code, service)
+    return service
 
-    async def follow(changes: AsyncIterator[foca_cluster.Change]) -> None:
-        async for change in changes:
-            seen.append(change.kind)
-        seen.append("end")
 
-    async def serve() -> None:
-        await asyncio.sleep(0.1)
+def test_readme_responder_survives_failures_and_ends_after_the_leave() -> None:
+    async def main() -> None:
+        async with foca_cluster.join("127.0.0.1:0", tags={"role": "client"}) as client:
 
-    given = {"asyncio": asyncio, "foca_cluster": foca_cluster, "follow": follow, "serve": serve}
-    given |= {"addr": "127.0.0.1:0", "seeds": []}
-    exec("async def main():\n" + indent(code, "    "), given)
-    asyncio.run(given["main"]())  # type: ignore[operator]
-    assert (seen[0], seen[-1]) == ("up", "end")
+            async def serve() -> None:
+                (peer,) = (m for m in await client.wait_for_members(2, 30) if not m.is_me)
+                for payload, words in [("no number", "invalid literal"), ("2000", "1,024")]:
+                    with pytest.raises(foca_cluster.UnansweredError, match=words):
+                        await client.query(peer, "get", payload, timeout=30)
+                assert await client.query(peer, "get", "1", timeout=30) == bytes(1)
+
+            service = readme_service()
+            service.update(serve=serve, seeds=[client.addr])
+            await asyncio.wait_for(service["main"](), 50)
+
+    asyncio.run(main())
+
+
+def test_shielded_responder_outlives_the_other_lifespan_tasks() -> None:
+    responses = []
+
+    async def responder(node: foca_cluster.Node) -> None:
+        await asyncio.shield(readme_service()["respond"](node.queries()))
+
+    async def last_caller(node: foca_cluster.Node) -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            responses.append(await node.query(node.addr, "get", "1", timeout=10))
+
+    async def main() -> None:
+        lifespan = foca_cluster.lifespan(
+            lambda: foca_cluster.join("127.0.0.1:0"), responder, last_caller
+        )
+        async with lifespan(None):
+            await asyncio.sleep(0.1)
+
+    asyncio.run(main())
+    assert responses == [bytes(1)]
 
 
 def test_readme_demo(run: Callable[..., Program]) -> None:

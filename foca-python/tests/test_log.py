@@ -19,10 +19,9 @@ numbers = {"pause_tolerance": 0, "join_timeout": 5, "retain_departed": 0, "rando
 texts = {"addr": "127.0.0.1:0", "transport": "udp", "profile": "local"}
 node = _native.Node({"seeds": seeds, **texts, **unset, **numbers})
 time.sleep(4)
-print(len(node.log.poll()))
-while not (lines := node.log.poll()):
-    time.sleep(0.1)
-print(lines[0])
+*lines, last = node.log.poll()
+print(len(lines))
+print(last)
 """
 
 
@@ -37,4 +36,4 @@ def test_lost_warnings_are_counted() -> None:
     unread, last = program.stdout.splitlines()
     assert unread == "64"
     # A busy machine can add stall warnings.
-    assert re.search(r"\(earlier warnings that were lost: [6-9]\)$", last)
+    assert re.fullmatch(r"further warnings that were lost: [6-9]", last)

@@ -2,13 +2,17 @@
 
 import asyncio
 import os
+import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
+from typing import Any
 
 import foca_cluster
 import pytest
-from foca_cluster import EndedError, Event, UnansweredError, blocking
+from foca_cluster import EndedError, Event, UnansweredError, _messages, blocking
+from foca_cluster._waiting import wait
 
 ANY = "127.0.0.1:0"
 
@@ -160,3 +164,76 @@ def test_busy_member_may_have_handled_the_query() -> None:
         return {query.name for query in held}
 
     assert asyncio.run(main()) == {"slow"}
+
+
+def test_fail_after_a_refused_response_does_not_raise() -> None:
+    with ThreadPoolExecutor(1) as pool, blocking.join(ANY, profile="local") as node:
+        queries = node.queries()
+        call = pool.submit(node.query, node.addr, "get", timeout=30)
+        query = next(queries)
+        with pytest.raises(ValueError, match="1,024"):
+            query.respond(bytes(2_000))
+        query.fail("too long")
+        with pytest.raises(RuntimeError, match="has been answered"):
+            query.respond("short")
+        with pytest.raises(UnansweredError, match="1,024"):
+            call.result()
+
+        call = pool.submit(node.query, node.addr, "get", timeout=30)
+        query = next(queries)
+        query.respond("short")
+        with pytest.raises(RuntimeError, match="has been answered"):
+            query.fail("too late")
+        assert call.result() == b"short"
+
+
+def send_and_deliver(node: Any, count: int) -> None:
+    """Send events, and block until the node has delivered them to its subscribers."""
+    for _ in range(count):
+        events = node._native.events()
+        while True:
+            try:
+                node.send_event("tick")
+                break
+            except RuntimeError:  # The queue is full.
+                time.sleep(0.01)
+        assert wait(events, 30)
+
+
+def missed(caplog: pytest.LogCaptureFixture) -> list[int]:
+    return [int(count) for count in re.findall(r"missed (\d+) user events", caplog.text)]
+
+
+def test_missed_events_are_logged_once_a_minute(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with blocking.join(ANY, profile="local") as node:
+        events = node.events()
+        send_and_deliver(node, 512)
+        next(events)
+        assert missed(caplog) == []
+        send_and_deliver(node, 3)
+        next(events)
+        assert missed(caplog) == [2]
+        for _ in range(2):
+            send_and_deliver(node, 4)
+            next(events)
+        assert missed(caplog) == [2]
+        later = time.monotonic() + _messages.WARNING_INTERVAL
+        monkeypatch.setattr(_messages, "time", SimpleNamespace(monotonic=lambda: later))
+        next(events)
+        assert missed(caplog) == [2, 6]
+        send_and_deliver(node, 7)
+    assert len(list(events)) == 512
+    assert missed(caplog) == [2, 6, 5]
+
+
+def test_missed_events_are_logged_in_asyncio(caplog: pytest.LogCaptureFixture) -> None:
+    async def main() -> None:
+        async with foca_cluster.join(ANY, profile="local") as node:
+            events = node.events()
+            await asyncio.to_thread(send_and_deliver, node, 520)
+            await anext(events)
+            assert missed(caplog) == [8]
+
+    asyncio.run(main())

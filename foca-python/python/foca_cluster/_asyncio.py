@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from . import _compat, _native
 from ._dispatcher import next_value
 from ._election import BaseElection, Leadership
-from ._messages import Event, addr_of
+from ._messages import Event, EventSource, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
@@ -194,18 +194,19 @@ class Node(RunningNode):
     def events(self) -> AsyncIterator[Event]:
         """Return an iterator over the user events received from now on.
 
-        Up to 512 events are buffered for a slow listener. Typed events sent by Rust applications
-        are skipped.
+        Up to 512 events are buffered for a slow listener. It misses older ones, and logs their
+        number in a warning, at most once a minute and when it is dropped. Typed events sent by
+        Rust applications are skipped.
         """
-        return _SourceIterator(
-            self, self._native.events(), lambda raw: [Event(*event) for event in raw]
-        )
+        return _SourceIterator(self, EventSource(self._native.events()), list)
 
     def queries(self) -> AsyncIterator[_native.Query]:
         """Return an iterator over the queries received from now on, each delivered once.
 
         Call ``respond`` or ``fail`` on each. Otherwise it fails when it is garbage collected, or
-        times out. Without a listener, queries fail immediately.
+        times out. Without a listener, queries fail immediately, so call this before ``ready``, and
+        iterate until it ends after the leave. A query that times out before it is read is skipped,
+        and its sender gets ``TimeoutError``.
         """
         return _SourceIterator(self, self._native.queries(), list)
 

@@ -94,7 +94,7 @@ class Listener:
 
 @final
 class Events:
-    def poll(self, waker: Waker) -> list[tuple[str, str, bytes, int]] | None: ...
+    def poll(self, waker: Waker) -> list[tuple[tuple[str, str, bytes, int], int]] | None: ...
 
 @final
 class Queries:

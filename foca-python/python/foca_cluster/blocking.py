@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, TypeVar, overload
 
 from . import _compat, _native
 from ._election import BaseElection, Leadership
-from ._messages import Event, addr_of
+from ._messages import Event, EventSource, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
     LEFT_MESSAGE,
@@ -151,8 +151,7 @@ class Node(RunningNode):
         With a timeout, it yields ``None`` after that many seconds without an event.
         ``foca_cluster.Node.events`` has the details.
         """
-        events = _iterate(self._native.events(), timeout)
-        return (None if raw is None else Event(*raw) for raw in events)
+        return _iterate(EventSource(self._native.events()), timeout)
 
     @overload
     def queries(self, timeout: None = None) -> Iterator[_native.Query]: ...
