@@ -171,6 +171,39 @@ fn hanging_handler_does_not_starve_other_queries() {
     }
 }
 
+const JOB_NAMES: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
+
+/// Beside k busy names, a name gets 32 / (k + 1) slots, give or take one, whether their jobs are
+/// quicker or slower than its own.
+/// Rule: ASK-10
+#[test]
+fn busy_names_divide_the_slots_equally() {
+    for (busy_names, expected) in [(3, 8.0), (7, 4.0), (12, 2.46)] {
+        for job_time in [millis(100), millis(800)] {
+            let get = Kind::new("get", Tasks(40), millis(200), seconds(10));
+            let job = |name| Kind::new(name, Tasks(40), job_time, seconds(30));
+            let jobs = JOB_NAMES.into_iter().take(busy_names).map(job);
+            let kinds: Vec<_> = [get].into_iter().chain(jobs).collect();
+            // One slot serves 100 of these queries in the 20 s.
+            let slots = first_of(&kinds, 0).answered as f64 / 100.0;
+            assert!(
+                (slots - expected).abs() <= 1.0,
+                "{slots} slots beside {busy_names} names with jobs of {job_time:?}"
+            );
+        }
+    }
+}
+
+/// The stream needs five slots, and the jobs 40.
+/// Rule: ASK-10
+#[test]
+fn bulk_work_under_one_name_spares_a_steady_stream() {
+    let get = Kind::new("get", Rate(25), millis(200), seconds(2));
+    let jobs = Kind::new("job", Rate(50), millis(800), seconds(20));
+    let report = first_of(&[get, jobs], 0);
+    assert!(report.answered >= 450 && report.failed == 0, "{report:?}");
+}
+
 /// The responder can handle 320 a second.
 /// Rule: ASK-10
 #[test]
