@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: CC0-1.0
-//! The `cache` example of `foca-runtime-tokio` on smol. Only the runtime crate and `main` differ.
+//! The `cache` example of `foca-runtime-tokio` on smol. Only the runtime crate, `unblock` and
+//! `main` differ.
 //!
 //! Run it in two terminals:
 //!
@@ -15,11 +16,15 @@ extern crate foca_runtime_smol as foca_runtime_tokio;
 #[path = "../../foca-runtime-tokio/examples/cache.rs"]
 mod cache;
 
+// The shared module calls `crate::unblock` for its blocking I/O.
+use smol::unblock;
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     smol::block_on(cache::run())
 }
 
-/// Guards the `extern crate` alias. Without it the example compiles, but needs a tokio runtime.
+/// Guards the `extern crate` alias and `unblock`. With tokio's, the example would compile, but
+/// need a tokio runtime.
 #[test]
 fn cache_runs_on_smol() -> std::io::Result<()> {
     let start = |name: &str, seeds| {
@@ -30,8 +35,11 @@ fn cache_runs_on_smol() -> std::io::Result<()> {
             seeds,
         })
     };
-    let (first, _) = start("a", vec![])?;
+    let (first, values) = start("a", vec![])?;
     let (_second, _) = start("b", vec![first.identity().socket_addr()])?;
     smol::block_on(first.wait_for_members(2))?;
+    // The leave changes the ring, which starts a transfer.
+    let rebalance = cache::rebalance(&first, &values);
+    smol::block_on(smol::future::zip(rebalance, async { first.leave() }));
     Ok(())
 }

@@ -17,7 +17,7 @@
 use std::collections::HashMap;
 use std::env;
 use std::error::Error;
-use std::io;
+use std::io::{self, BufRead};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -86,10 +86,13 @@ pub(crate) fn start(settings: Settings) -> io::Result<(Handle, Values)> {
 /// A replicated write carries its timestamp on a second line.
 fn serve(socket: &UdpSocket, node: &Handle, values: &Values) {
     let mut buffer = [0; 1_500];
-    while let Ok((len, from)) = socket.recv_from(&mut buffer) {
+    loop {
+        let received = socket.recv_from(&mut buffer);
         if node.has_ended() {
             return;
         }
+        // An error concerns one datagram. Windows reports a client's closed port this way.
+        let Ok((len, from)) = received else { continue };
         let request = String::from_utf8_lossy(&buffer[..len]);
         let (text, time) = request.split_once('\n').unwrap_or((&request, ""));
         let (key, value) = text.split_once('=').unwrap_or((text, ""));
@@ -126,8 +129,10 @@ fn replicate(view: &View, key: &str, write: &str) {
 }
 
 /// Transfers values to their new owners whenever the ring changes, and when this member leaves.
-///
-/// Transfers use blocking I/O, so this should not share a thread with other tasks.
+#[allow(
+    unused_qualifications,
+    reason = "the smol example has its own `unblock`"
+)]
 pub(crate) async fn rebalance(node: &Handle, values: &Values) {
     let mut members = node.watch();
     let mut before = ring(&node.view());
@@ -137,14 +142,23 @@ pub(crate) async fn rebalance(node: &Handle, values: &Values) {
             .iter()
             .for_each(|change| println!("{change}"));
         let after = ring(&update.view);
-        // A failed transfer is retried on the next membership change.
-        if after != before && transfer(values, &before, &after) {
-            before = after;
+        if after != before {
+            let (values, from, to) = (Arc::clone(values), before.clone(), after.clone());
+            // A failed transfer is retried on the next membership change.
+            if crate::unblock(move || transfer(&values, &from, &to)).await {
+                before = after;
+            }
         }
         if update.view.me().is_none() {
             break;
         }
     }
+}
+
+/// Runs blocking I/O on another thread, where it cannot stall the driver or other tasks.
+pub(crate) async fn unblock<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let task = tokio::task::spawn_blocking(work);
+    task.await.expect("the work does not panic")
 }
 
 /// Returns whether every new owner has received its values.
@@ -231,8 +245,9 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
     })?;
     let client = node.clone();
     thread::spawn(move || {
-        for text in io::stdin().lines().map_while(Result::ok) {
-            println!("{:?}", route(&ring(&client.view()), &text));
+        for line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
+            let text = String::from_utf8_lossy(&line);
+            println!("{:?}", route(&ring(&client.view()), text.trim_end()));
         }
         // This thread cannot await, so it only starts the leave, which ends `rebalance`.
         client.leave();

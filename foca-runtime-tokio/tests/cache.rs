@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 #[path = "../examples/cache.rs"]
 mod cache;
 
-use cache::{REPLICAS, Settings, rebalance, request, ring, route, start};
+use cache::{REPLICAS, Settings, rebalance, request, ring, route, start, unblock};
 
 /// Timeout of each wait, in virtual time.
 const TIMEOUT: Duration = Duration::from_secs(60);

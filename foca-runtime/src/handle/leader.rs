@@ -43,10 +43,14 @@ pub struct Leadership {
 /// ```
 /// use foca_runtime::{Ended, Handle, Leadership};
 ///
-/// /// `write` returns the stored token if the store rejects the write.
-/// async fn run_once(node: Handle, write: impl Fn(&Leadership) -> Result<(), u64>) -> Result<(), Ended> {
+/// /// `write` returns the stored token if the store rejects the write. It must not block, or it
+/// /// could stall the driver.
+/// async fn run_once(
+///     node: Handle,
+///     write: impl AsyncFn(&Leadership) -> Result<(), u64>,
+/// ) -> Result<(), Ended> {
 ///     let mut election = node.election(|member| member.tag("role") == "worker").quorum(2);
-///     while let Err(stored_token) = write(&election.elected().await?) {
+///     while let Err(stored_token) = write(&election.elected().await?).await {
 ///         election.rejected(stored_token);
 ///     }
 ///     Ok(())

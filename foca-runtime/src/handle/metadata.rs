@@ -102,7 +102,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Broadcasts a user event to all current members, including this node. Each receives it once.
+    /// Broadcasts a user event to all current members, including this node. Each process receives
+    /// it at most once.
     ///
     /// Members that join later do not receive it, so put lasting state in the
     /// [metadata](Self::set_meta). A burst can wait here for seconds. A

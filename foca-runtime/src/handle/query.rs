@@ -73,15 +73,21 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns a stream of the queries that members send to this node with [`query`](Self::query).
     /// While no such stream exists, incoming queries are declined.
     ///
-    /// ```
-    /// use foca_runtime::Handle;
+    /// Peers can send queries as soon and as long as they list this node. So call this before you
+    /// wait for [`ready`](Self::ready), and read the stream in a task that keeps running during
+    /// [`leave_gracefully`](Self::leave_gracefully). The stream ends when the leave has.
     ///
-    /// async fn serve_queries(node: Handle) {
-    ///     let mut queries = node.queries();
+    /// ```
+    /// use foca_runtime::Queries;
+    ///
+    /// async fn serve_queries(mut queries: Queries, status: impl Fn() -> String) {
     ///     while let Some(query) = queries.next().await {
-    ///         match query.name.as_str() {
-    ///             "load" => query.respond(b"0.7").expect("a short response"),
-    ///             _ => {} // Dropping a query declines it.
+    ///         // Dropping a query declines it.
+    ///         if query.name == "status"
+    ///             && let Err(error) = query.respond(status())
+    ///         {
+    ///             // The sender gets the error too, and other queries can still succeed.
+    ///             eprintln!("cannot respond: {error}");
     ///         }
     ///     }
     /// }

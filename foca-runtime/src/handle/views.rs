@@ -48,6 +48,9 @@ where
     /// [`join_timeout`](crate::NodeConfig::join_timeout) expires. If no seed or saved member
     /// responds by then, it counts as the first member. It stays ready until it leaves.
     ///
+    /// Subscribe to [`queries`](Self::queries) and [`user_events`](Self::user_events) first,
+    /// because peers can send them before this node is ready.
+    ///
     /// ```
     /// use foca_runtime::{Ended, Handle};
     ///
