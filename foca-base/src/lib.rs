@@ -1,7 +1,8 @@
 //! Internal data structures of `foca-core` and `foca-meta`. This crate has no stable API.
 //!
-//! These structures replace standard collections to save memory: a member takes 85 bytes instead of
-//! 132 in a cluster of 100,000, and 115 instead of 551 in a cluster of ten.
+//! These structures replace standard collections to save memory. With those, a member would take
+//! about half as much again in a cluster of 100,000, and several times as much in a cluster of ten.
+//! `docs/PERFORMANCE.md` in the repository has the bytes per member.
 
 #![no_std]
 #![allow(

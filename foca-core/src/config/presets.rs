@@ -127,7 +127,7 @@ impl Config {
 
     /// Returns the preset for a single data centre, with one probe per second.
     ///
-    /// A member that stalls for more than 2.7 seconds is declared down, unless
+    /// A member that stalls for more than 2.7 seconds can be declared down, unless
     /// [`pause_tolerance`](Settings::pause_tolerance) is set.
     ///
     /// With n members, a suspicion that relays do not confirm lasts at least `4 · max(1, log10 n)`

@@ -308,7 +308,7 @@ impl<I: Identity> UserEvents<I> {
         if is_before_start {
             self.start.on_earlier_event(order);
         }
-        let may_be_before_start = is_before_start || self.start.may_follow(order, &from);
+        let may_be_before_start = is_before_start || self.start.may_predate(order, &from);
         let evicted = &mut self.evicted;
         if !evicted.is_new(order, sender(&from, &replica.store, foca.codec()))
             || may_be_before_start && evicted.is_overtaken(order)

@@ -37,7 +37,7 @@ impl Start {
     /// A younger sender is exempt, because one that starts apart from the cluster counts its times
     /// from 0. Generations tell that: when a sender first appeared does not, because a member that
     /// was paused during the start also appears late, and brings its own old events.
-    pub(super) fn may_follow(&self, event: OrderKey, sender: &impl Identity) -> bool {
+    pub(super) fn may_predate(&self, event: OrderKey, sender: &impl Identity) -> bool {
         event < self.last_earlier_event && sender.generation() <= self.generation
     }
 }

@@ -96,7 +96,8 @@ impl<I: Identity> DownPeers<I> {
         for other in self.absent.values_mut() {
             other.returned += 1;
         }
-        // Crashed members do not return, so more than had stayed show that we were cut off.
+        // Crashed members do not return. So if more members have returned, counting this peer, than
+        // had stayed active, it was this node that was cut off.
         down_peer.was_isolated |=
             down_peer.was_in_minority() && down_peer.returned >= down_peer.members_during;
         Some(down_peer)
