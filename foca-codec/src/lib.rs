@@ -3,6 +3,7 @@
     not(feature = "postcard"),
     doc = "Identity codecs and datagram envelopes for `foca-core`. See the README for an example."
 )]
+#![cfg_attr(not(feature = "sealed"), doc = "\n\n[`SealedEnvelope`]: #features")]
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
