@@ -1,7 +1,8 @@
 //! Internal data structures of `foca-core` and `foca-meta`. This crate has no stable API.
 //!
-//! These structures replace standard collections to save memory. With those, a member would take
-//! about half as much again in a cluster of 100,000, and several times as much in a cluster of ten.
+//! These structures replace standard collections to save memory. With standard collections, each
+//! member would take about 50% more memory in a cluster of 100,000, and several times as much in a
+//! cluster of ten.
 //! `docs/PERFORMANCE.md` in the repository has the bytes per member.
 
 #![no_std]
