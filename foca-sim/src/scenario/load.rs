@@ -26,35 +26,15 @@ impl Scenario {
             };
             ScenarioError::Syntax(plain(error.to_string().trim_end()) + hint)
         };
-        let mut scenario = match toml::from_str(text) {
-            Ok(root) if !places::selections(&root).is_empty() => Self::from_value(root, syntax)?,
-            // Only parsing the text itself gives errors with line numbers.
-            _ => toml::from_str(text).map_err(syntax)?,
-        };
+        // Invalid TOML is reported in the next step.
+        let selections = toml::from_str(text).map(|root| places::selections(&root));
+        let selections = selections.unwrap_or_default();
+        let mut scenario = places::parse_with_placeholders(text, &selections).map_err(syntax)?;
         if replaced.is_some() {
             fast_preset::select(&mut scenario.settings);
         }
+        places::expand(&mut scenario, selections, Some(text))?;
         scenario.validate()?;
-        Ok(scenario)
-    }
-
-    /// Turns places into indices, and deserializes the result.
-    fn from_value(
-        mut root: toml::Value,
-        syntax: impl Fn(toml::de::Error) -> ScenarioError,
-    ) -> Result<Self, ScenarioError> {
-        let selections = places::selections(&root);
-        for (key, selection) in &selections {
-            let members = places::resolve(&root, key, selection)
-                .map_err(|what| ScenarioError::Invalid(format!("{key}: {what}")))?;
-            set(&mut root, key, members)?;
-        }
-        let mut scenario: Self = root.try_into().map_err(syntax)?;
-        if !selections.is_empty() {
-            scenario
-                .settings
-                .insert(SELECTIONS.into(), selections.into());
-        }
         Ok(scenario)
     }
 
@@ -89,7 +69,14 @@ impl Scenario {
             })?;
             set(&mut root, key.trim(), parse_value(value.trim()))?;
         }
-        Self::from_value(root, |error| ScenarioError::Syntax(plain(error.message())))
+        let selections = places::selections(&root);
+        for key in selections.keys() {
+            set(&mut root, key, parse_value(places::placeholder(key)))?;
+        }
+        let syntax = |error: toml::de::Error| ScenarioError::Syntax(plain(error.message()));
+        let mut scenario = root.try_into().map_err(syntax)?;
+        places::expand(&mut scenario, selections, None)?;
+        Ok(scenario)
     }
 
     /// Serializes the scenario, with places instead of the indices that they stand for.

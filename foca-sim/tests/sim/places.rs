@@ -95,7 +95,10 @@ fn errors_name_the_key() {
             "faults.0.members={ plac = 'eu' }",
             "one of `index`, `place`, `count`",
         ),
-        ("network.places.0.share=x", "network.places: invalid type"),
+        (
+            "network.places.0.share=x",
+            "network.places.0.share=x: invalid type",
+        ),
     ] {
         let error = regions(&[])
             .with_changes(&[change])
@@ -103,6 +106,38 @@ fn errors_name_the_key() {
             .to_string();
         assert!(error.contains(expected), "{error}");
     }
-    let error = Scenario::from_toml(&format!("{REGIONS}at = 5")).unwrap_err();
-    assert!(error.to_string().contains("`faults.at`"), "{error}");
+}
+
+#[test]
+fn errors_in_a_file_name_their_line() {
+    for (right, wrong, line) in [
+        ("nodes = 6", "nodes = 'six'", 1),
+        ("share = 2", "share = -2", 3),
+        ("ttl = 9", "tll = 9", 4),
+        ("'eu' }, ttl", "'asia' }, ttl", 4),
+        ("kind = 'cut'", "kind = 'cut'\nat = 5", 7),
+        ("'eu' }\ntowards", "'eu', count = 1 }\ntowards", 7),
+        ("towards.place = 'us'", "towards.place = 5", 8),
+    ] {
+        let error = Scenario::from_toml(&REGIONS.replace(right, wrong)).unwrap_err();
+        assert!(
+            error.to_string().contains(&format!("line {line}")),
+            "{error}"
+        );
+    }
+}
+
+/// The indices of these entries would take gigabytes.
+#[test]
+fn entries_are_validated_before_they_are_expanded() {
+    let entries = "[[network.access]]\nttl = 9\n".repeat(20_000);
+    let error = |last_key: &str| {
+        let text = format!("nodes = 20000\n{entries}{last_key}");
+        Scenario::from_toml(&text)
+            .err()
+            .map(|it| it.to_string())
+            .unwrap_or_default()
+    };
+    assert!(error("loss_in_percent = 101").contains("access.19999.loss_in_percent = 101"));
+    assert!(error("").contains("the limit for 20000 nodes is 500"));
 }
