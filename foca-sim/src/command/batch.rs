@@ -13,6 +13,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
 
 use super::level::Level;
+use super::memory::Memory;
 use super::table::counted;
 
 /// The outcomes of one scenario, in seed order.
@@ -23,6 +24,8 @@ pub(crate) struct Runs {
     pub(crate) newcomers: Vec<Newcomer>,
     /// The fault occurrences of each run.
     pub(crate) faults: Vec<Vec<FaultSpan>>,
+    /// When the views of each run converged for the last time.
+    pub(crate) last_heal_seconds: Vec<Option<f64>>,
 }
 
 impl Deref for Runs {
@@ -38,7 +41,18 @@ impl Runs {
     pub(crate) fn figures(&self) -> Vec<Figure> {
         let mut figures = summarise(&self.outcomes);
         figures.extend([self.bytes_with_headers(), self.busiest()]);
+        figures.extend(self.outage_detection());
         figures
+    }
+
+    /// Returns the detection time of the crashed members that restarted later, if there are any.
+    fn outage_detection(&self) -> Option<Figure> {
+        let stops = self.iter().flat_map(|run| &run.detections);
+        let outages = stops.filter(|stop| stop.returned && !stop.graceful && !stop.unseen);
+        let times = outages.map(|outage| outage.all_seconds);
+        let mut figure = Figure::of("all informed of an outage, s", times);
+        figure.is_time = true;
+        (figure.count + figure.missing > 0).then_some(figure)
     }
 
     /// Returns summary statistics of the mean traffic per member, with IPv4 and UDP headers.
@@ -73,6 +87,7 @@ fn kilobytes(member: &NodeStats) -> f64 {
 }
 
 /// Runs a scenario in parallel with `runs` consecutive seeds, starting at the scenario's seed.
+/// Only as many run at once as fit into the available memory.
 ///
 /// # Errors
 ///
@@ -85,26 +100,35 @@ pub(crate) fn run_seeds(
 ) -> Result<Runs, ScenarioError> {
     let display = BatchProgress::new(title, runs);
     let seeds: Vec<u64> = (0..runs).map(|n| scenario.seed.wrapping_add(n)).collect();
-    let counted: Result<Vec<_>, _> = seeds
-        .into_par_iter()
-        .map(|seed| {
-            let mut done = 0.0;
-            let counted = level.run(scenario, seed, &mut |progress| {
-                display.show(&progress, progress.done - done);
-                done = progress.done;
-            });
-            display.finish(1.0 - done);
-            let run = counted?;
-            Ok((run.outcome, run.members, run.newcomer, run.faults))
-        })
-        .collect();
+    let threads = Memory::estimate(scenario, level).runs_at_once(runs);
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
+    let pool = pool.expect("the system can start threads");
+    let counted = seeds.into_par_iter().map(|seed| {
+        let mut done = 0.0;
+        let counted = level.run(scenario, seed, &mut |progress| {
+            display.show(&progress, progress.done - done);
+            done = progress.done;
+        });
+        display.finish(1.0 - done);
+        let run = counted?;
+        let last_heal = run.last_heal_seconds;
+        Ok((
+            run.outcome,
+            run.members,
+            run.newcomer,
+            run.faults,
+            last_heal,
+        ))
+    });
+    let counted: Result<Vec<_>, _> = pool.install(|| counted.collect());
     display.close();
-    let (outcomes, members, newcomers, faults) = counted?.into_iter().collect();
+    let (outcomes, members, newcomers, faults, last_heal_seconds) = counted?.into_iter().collect();
     Ok(Runs {
         outcomes,
         members,
         newcomers,
         faults,
+        last_heal_seconds,
     })
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod check;
 pub(crate) mod compare;
 pub(crate) mod goals;
 mod level;
+mod memory;
 pub(crate) mod paper;
 pub(crate) mod plan;
 pub(crate) mod run;

@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::Outcome as CommandResult;
 use super::batch::{Runs, run_seeds};
 use super::level::Level;
+use super::memory;
 use super::table::{counted, number, print};
 use crate::print::json;
 
@@ -71,6 +72,7 @@ impl Args {
         let quiet = self.scenario("quiet", &["duration=300s"])?;
         let formulas = Formulas::new(&crash, &crash.config()?);
         let quiet_runs = quiet_runs(quiet.nodes);
+        memory::announce([&crash], Level::Foca, self.seeds.max(quiet_runs));
         if !self.json {
             println!(
                 "{} members, {} % loss, {} preset: {}, {} of {}",

@@ -9,7 +9,8 @@ use serde::Serialize;
 
 use super::Outcome as CommandResult;
 use super::batch::run_seeds;
-use super::level::Level;
+use super::level::LevelArgs;
+use super::memory;
 use super::paper::check_writable;
 use super::scenario_args::ScenarioArgs;
 use super::table::{counted, number, print};
@@ -24,9 +25,8 @@ pub(crate) struct Args {
     /// List the built-in scenarios
     #[arg(long, exclusive = true)]
     list: bool,
-    /// Layer of the stack to run in each process
-    #[arg(long, value_enum, default_value_t)]
-    level: Level,
+    #[command(flatten)]
+    level_args: LevelArgs,
     /// Print the results as JSON
     #[arg(long)]
     json: bool,
@@ -52,8 +52,9 @@ impl Args {
         if let Some(file) = &self.report {
             check_writable(file).map_err(|error| format!("cannot write report {error}"))?;
         }
-        let seeds = self.scenario_args.seeds;
-        let runs = run_seeds(&scenario, self.level, seeds, &scenario.name)?;
+        let (level, seeds) = (self.level_args.level()?, self.scenario_args.seeds);
+        memory::announce([&scenario], level, seeds);
+        let runs = run_seeds(&scenario, level, seeds, &scenario.name)?;
         warn("", &scenario, &source, &runs);
         let figures = runs.figures();
         if let Some(file) = &self.report {

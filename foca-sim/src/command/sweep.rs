@@ -8,7 +8,8 @@ use serde::Serialize;
 
 use super::Outcome as CommandResult;
 use super::batch::run_seeds;
-use super::level::Level;
+use super::level::{Level, LevelArgs};
+use super::memory;
 use super::scenario_args::ScenarioArgs;
 use super::table::{number, print};
 use super::warnings::warn;
@@ -23,11 +24,10 @@ pub(crate) struct Args {
     /// combination
     #[arg(long, value_name = "KEY=VALUE,VALUE,...", required = true)]
     vary: Vec<String>,
-    /// Layer of the stack to run in each process
-    #[arg(long, value_enum, default_value_t, conflicts_with = "peer")]
-    level: Level,
+    #[command(flatten)]
+    level_args: LevelArgs,
     /// Run foca 2.0.0 instead of this implementation (requires the `peers` feature)
-    #[arg(long)]
+    #[arg(long, conflicts_with = "level")]
     peer: bool,
     /// Print the results as JSON
     #[arg(long)]
@@ -47,16 +47,18 @@ const COLUMNS_MAX: usize = 256;
 impl Args {
     pub(crate) fn run(self) -> CommandResult {
         let (scenario, mut source) = self.scenario_args.scenario()?;
-        let level = if self.peer { Level::Peer } else { self.level };
+        let level = self.level_args.level()?;
+        let level = if self.peer { Level::Peer } else { level };
         let grid = grid(&self.vary)?;
         // Validate all scenarios before starting any long run.
         let scenarios = grid
             .iter()
             .map(|changes| scenario.with_changes(changes))
             .collect::<Result<Vec<_>, _>>()?;
-        if level == Level::Agent {
+        if matches!(level, Level::Agent | Level::AgentWithTags(_)) {
             scenarios.iter().try_for_each(check_agents)?;
         }
+        memory::announce(&scenarios, level, self.scenario_args.seeds);
         let mut columns = Vec::new();
         for (changes, scenario) in grid.into_iter().zip(scenarios) {
             let title = changes.join(" ");

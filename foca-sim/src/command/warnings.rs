@@ -1,4 +1,4 @@
-//! Warnings about a scenario that runs milder than it reads.
+//! Warnings about a scenario that runs milder than it reads, or whose figures would mislead.
 //!
 //! They are not errors, because released scenario files keep their results.
 
@@ -10,6 +10,7 @@ use foca_sim::scenario::{
 use toml::Table;
 
 use super::batch::Runs;
+use super::table::counted;
 
 /// A scenario's file and overrides, which tell a key that was left out from one that has its
 /// default value.
@@ -45,6 +46,30 @@ pub(crate) fn warn(prefix: &str, scenario: &Scenario, source: &Source, runs: &Ru
             print(format!("faults.{n} ({}): {what}", fault.kind));
         }
     }
+    check_convergence(runs, print);
+}
+
+/// Warns if views diverged again, because the figures give only their first convergence.
+fn check_convergence(runs: &Runs, warn: impl Fn(String)) {
+    let all = runs.iter().zip(&runs.last_heal_seconds);
+    let diverged: Vec<(u64, f64)> = all
+        .map(|(run, last)| (run, last.unwrap_or(f64::INFINITY)))
+        .filter(|(run, last)| run.heal_seconds.is_some_and(|first| first < *last))
+        .map(|(run, last)| (run.seed, last))
+        .collect();
+    let Some((seed, last)) = diverged.iter().max_by(|a, b| a.1.total_cmp(&b.1)) else {
+        return;
+    };
+    let when = if last.is_finite() {
+        format!("last differed {last:.1} s after the last fault")
+    } else {
+        "still differed at the end".to_owned()
+    };
+    warn(format!(
+        "views diverged again after the reported convergence in {} of {}; with seed {seed} they {when}",
+        diverged.len(),
+        counted(runs.len() as u64, "run"),
+    ));
 }
 
 fn check_links(network: &NetworkSpec, source: &Source, warn: impl Fn(String)) {

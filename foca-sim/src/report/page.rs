@@ -6,7 +6,7 @@ use super::duration::watched;
 use super::number::number;
 use super::plot::{Line, PlotError, histogram, lines};
 use super::series::{mean, mean_and_worst, mean_rate};
-use crate::scenario::{Detection, FaultSpan, Figure, Outcome, Sample, Scenario};
+use crate::scenario::{Detection, FIRST_DOWN, FaultSpan, Figure, Outcome, Sample, Scenario};
 
 /// Renders a self-contained HTML report of `runs`, including the `command` that produced them.
 ///
@@ -68,6 +68,8 @@ fn table(html: &mut String, figures: &[Figure]) {
     let mut rows = String::from(
         "<table><tr><th></th><th>mean</th><th>median</th><th>p99</th><th>max</th><th>never</th></tr>\n",
     );
+    let mut figures: Vec<&Figure> = figures.iter().collect();
+    figures.sort_by_key(|figure| rank(figure));
     for figure in figures {
         let _ = write!(rows, "<tr><td>{}</td>", escape(&super::label(figure.name)));
         for value in [figure.mean, figure.median, figure.p99, figure.max] {
@@ -81,6 +83,17 @@ fn table(html: &mut String, figures: &[Figure]) {
     }
     rows.push_str("</table>");
     section(html, "Results", &rows);
+}
+
+/// Orders the table: detection, false Downs, the busiest member's traffic, the rest, and zeros.
+fn rank(figure: &Figure) -> u8 {
+    match figure.name {
+        name if name == FIRST_DOWN || name.starts_with("all informed") => 0,
+        "false Down: events" => 1,
+        name if name.starts_with("busiest member") => 2,
+        _ if figure.max != 0.0 => 3,
+        _ => 4,
+    }
 }
 
 fn plots(html: &mut String, runs: &[Outcome], faults: &[FaultSpan]) -> Result<(), PlotError> {

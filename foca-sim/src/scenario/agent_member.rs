@@ -29,18 +29,14 @@ const SEEDS: usize = 3;
 /// milliseconds, which takes six bytes on the wire.
 const FIRST_GENERATION: u64 = 1_800_000_000_000;
 
-const TAGS: [(&str, &str); 3] = [
-    ("role", "web"),
-    ("zone", "eu-west-1a"),
-    ("version", "1.2.3"),
-];
-
 /// The configuration that all agents of a cluster share.
 #[derive(Clone)]
 pub(super) struct AgentRecipe {
     config: Config,
     nodes: usize,
     start: Start,
+    /// The size to which each agent's tags are padded.
+    pub(super) tag_bytes: usize,
 }
 
 impl AgentRecipe {
@@ -57,6 +53,7 @@ impl AgentRecipe {
             config: scenario.config()?,
             nodes: scenario.nodes,
             start: scenario.start,
+            tag_bytes: 0,
         };
         let trial = recipe.node_config(Id::new(members - 1), 0, Instant::ZERO);
         DriverMachine::start(trial, Instant::ZERO).map_err(|error| {
@@ -76,7 +73,7 @@ impl AgentRecipe {
             .config(self.config.clone())
             .envelope(envelope(now))
             .name(format!("web{}", number(&id.addr).unwrap_or_default()))
-            .tags(TAGS)
+            .tags(tags(self.tag_bytes))
             .meta(&())
             .random_seed(seed)
     }
@@ -90,6 +87,20 @@ impl AgentRecipe {
 #[doc(hidden)]
 pub fn check_agents(scenario: &Scenario) -> Result<(), ScenarioError> {
     AgentRecipe::new(scenario).map(drop)
+}
+
+/// Returns three tags whose keys and values have `bytes` in total, but at least 33.
+fn tags(bytes: usize) -> [(&'static str, String); 3] {
+    let tags = [
+        ("role", "web"),
+        ("zone", "eu-west-1a"),
+        ("version", "1.2.3"),
+    ];
+    let mut tags = tags.map(|(key, value)| (key, value.to_owned()));
+    let unpadded = tags.iter().map(|(key, value)| key.len() + value.len());
+    let padding = "0".repeat(bytes.saturating_sub(unpadded.sum()));
+    tags[2].1.push_str(&padding);
+    tags
 }
 
 /// Returns the envelope that a cluster name and a secret give an agent, but on the virtual clock.

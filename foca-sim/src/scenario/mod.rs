@@ -42,8 +42,8 @@ pub use measure::{Detection, Newcomer, Tallies};
 pub use network::{AccessSpec, Between, BurstsSpec, LinkSpec, NetworkSpec, Place};
 pub use participant::{EventLog, News, Participant, Report};
 pub use run::{
-    Counted, FaultSpan, Outcome, Progress, Sample, System, run, run_agents, run_counted,
-    run_members,
+    Counted, FaultSpan, Outcome, Progress, Sample, System, run, run_agents, run_agents_with_tags,
+    run_counted, run_members,
 };
 pub use runtime_member::{Recipe, RuntimeLayer, RuntimeMember};
 pub use schema::{
@@ -54,3 +54,4 @@ pub use settings::config_of;
 pub use summary::{
     ALL_INFORMED, ALL_LISTED, FIRST_DOWN, Figure, GOODBYE_HEARD, VIEWS_RIGHT, summarise,
 };
+pub use validate::members_max;

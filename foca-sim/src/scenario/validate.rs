@@ -43,8 +43,9 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-/// Returns the number of members, including those that join later.
-pub(super) fn members_max(scenario: &Scenario) -> usize {
+/// Returns the number of members, including those that join later. Only for the `foca-sim` binary.
+#[doc(hidden)]
+pub fn members_max(scenario: &Scenario) -> usize {
     let joining = scenario.faults.iter().map(joining);
     joining.fold(scenario.nodes, usize::saturating_add)
 }

@@ -512,6 +512,68 @@ fn run_and_sweep_have_an_agent_level() {
     assert_rejected(&too_large, "at most 1000 members, not 1001");
 }
 
+/// Real agents had no false Down with short tags, and 19 to 54 with 700 more bytes.
+#[test]
+fn large_tags_need_a_faster_uplink() {
+    let run = [
+        "run",
+        "zone-outage",
+        "--level=agent",
+        "--nodes=20",
+        "--seeds=3",
+    ];
+    let slow = ["--set", "network.access=[{ bytes_per_second_out = 16000 }]"];
+    let run = |tags: &[&str]| json_of(&[&run[..], &slow, tags].concat());
+    let short = run(&[]);
+    assert_eq!(mean_of(&short, "false Down: events"), 0.0);
+    assert_eq!(run(&["--tag-bytes=33"]), short);
+    assert!(mean_of(&run(&["--tag-bytes=733"]), "false Down: events") > 0.0);
+    assert_rejected(
+        &["run", "quiet", "--tag-bytes=733"],
+        "requires `--level agent`",
+    );
+}
+
+#[test]
+fn outage_has_a_detection_time() {
+    let last = |more: &[&str]| {
+        let results = json_of(&[&["run", "zone-outage", "--nodes=9"], more].concat());
+        results["figures"]
+            .as_array()
+            .unwrap()
+            .last()
+            .unwrap()
+            .clone()
+    };
+    let outage = last(&[]);
+    assert_eq!(outage["name"], "all informed of an outage, s");
+    assert!(
+        outage["count"] == 3 && outage["is_time"] == true,
+        "{outage}"
+    );
+    assert!((1.0..10.0).contains(&outage["median"].as_f64().unwrap()));
+    let unnoticed = last(&["--set", "faults.restart.back_after=1ms"]);
+    assert_eq!(unnoticed["missing"], 3);
+    let graceful = last(&["--set", "faults.restart.graceful=true"]);
+    assert_ne!(graceful["name"], outage["name"]);
+}
+
+#[test]
+fn report_starts_with_the_main_figures_and_ends_with_zeros() {
+    let file = ScenarioFile::new("order", b"");
+    foca_sim(&["run", "zone-outage", "--nodes=6", "--report", file.path()]);
+    let page = std::fs::read_to_string(&file.0).expect("a report");
+    let rows: Vec<&str> = page.split("<tr><td>").skip(1).collect();
+    for (n, name) in ["all informed", "false Down: events<", "busiest"]
+        .iter()
+        .enumerate()
+    {
+        assert!(rows[n].starts_with(name), "{}", rows[n]);
+    }
+    let is_zero = |row: &&str| row.contains(&"<td>0</td>".repeat(4));
+    assert!(rows[3..].is_sorted_by_key(is_zero) && rows.last().is_some_and(is_zero));
+}
+
 #[test]
 fn plan_works_with_settings_that_agents_cannot_use() {
     let plan = [

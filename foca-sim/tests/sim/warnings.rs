@@ -136,6 +136,44 @@ fn faults_that_miss_their_members() {
 }
 
 #[test]
+fn views_that_diverge_again() {
+    let run = ["run", "quiet", "--nodes", "4", "--seeds", "2"];
+    let warning = stderr(&run, &["network.link.loss_percent=100"]);
+    assert!(
+        warning.contains("diverged again after the reported convergence in 2 of 2 runs"),
+        "{warning}"
+    );
+    assert!(warning.contains("still differed at the end"), "{warning}");
+
+    let run = [
+        "run",
+        "zone-outage",
+        "--level=agent",
+        "--nodes=21",
+        "--seed=2",
+    ];
+    let slow = "network.access=[{ bytes_per_second_out = 4000 }]";
+    assert_eq!(stderr(&run, &[]), "");
+    // No sample falls into the storm.
+    let warning = stderr(&run, &[slow, "sample_every=120s"]);
+    let (_, rest) = warning
+        .split_once("with seed 2 they last differed ")
+        .expect(&warning);
+    let seconds: f64 = rest.split(' ').next().unwrap().parse().unwrap();
+    assert!((10.0..85.0).contains(&seconds), "{warning}");
+}
+
+#[test]
+fn large_runs_announce_their_memory() {
+    // The runs end before the members have started.
+    let short = ["start=join", "warm_up=0s", "duration=1ms"];
+    let run = stderr(&["run", "quiet", "--nodes", "4000"], &short);
+    assert!(run.contains("a run needs about 2."), "{run}");
+    let sweep = stderr(&["sweep", "quiet", "--vary", "nodes=3,4000,5"], &short);
+    assert_eq!(sweep.matches("a run needs about 2.").count(), 1, "{sweep}");
+}
+
+#[test]
 fn sweep_names_the_value() {
     let sweep = [
         "sweep",

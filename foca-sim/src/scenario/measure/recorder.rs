@@ -24,6 +24,8 @@ pub(in crate::scenario) struct Recorder {
     complete_at: Option<Instant>,
     /// When views first converged after the last fault, ignoring generations.
     complete_by_address_at: Option<Instant>,
+    /// Since when views have stayed converged. `None` while they differ.
+    pub(in crate::scenario) complete_since: Option<Instant>,
     /// The member whose process started most recently.
     newest_member: usize,
     /// When the most recently started process started.
@@ -56,6 +58,7 @@ impl Recorder {
             opened: Instant::ZERO,
             complete_at: None,
             complete_by_address_at: None,
+            complete_since: None,
             newest_member: 0,
             newest_started: Instant::ZERO,
             newcomer: Newcomer::default(),
@@ -263,8 +266,11 @@ impl Recorder {
         if self.complete_by_address_at.is_none() && self.views.are_complete_by_address() {
             self.complete_by_address_at = Some(at);
         }
-        if self.complete_at.is_none() && self.views.are_complete() {
-            self.complete_at = Some(at);
+        if self.views.are_complete() {
+            self.complete_at.get_or_insert(at);
+            self.complete_since.get_or_insert(at);
+        } else {
+            self.complete_since = None;
         }
     }
 }

@@ -278,6 +278,7 @@ impl<P: Participant> Cluster<'_, P> {
         let complete_at_end = self.recorder.views.are_complete();
         let since_last_change = |at: Instant| at.duration_since(last_change).as_secs_f64();
         let heal_seconds = self.recorder.complete_at().map(since_last_change);
+        let last_heal_seconds = self.recorder.complete_since.map(since_last_change);
         let listed_seconds = self
             .recorder
             .complete_by_address_at()
@@ -311,6 +312,7 @@ impl<P: Participant> Cluster<'_, P> {
             members: members.collect(),
             newcomer,
             faults: self.spans,
+            last_heal_seconds,
         }
     }
 

@@ -11,4 +11,4 @@ mod select;
 mod traffic;
 
 pub use outcome::{Counted, FaultSpan, Outcome, Progress, Sample};
-pub use runner::{System, run, run_agents, run_counted, run_members};
+pub use runner::{System, run, run_agents, run_agents_with_tags, run_counted, run_members};

@@ -53,6 +53,10 @@ pub struct Counted {
     /// Every occurrence of a fault, in order. Only for the `foca-sim` binary.
     #[doc(hidden)]
     pub faults: Vec<FaultSpan>,
+    /// Like [`Outcome::heal_seconds`], but until views converged for the last time. `None` if they
+    /// differ at the end. Only for the `foca-sim` binary.
+    #[doc(hidden)]
+    pub last_heal_seconds: Option<f64>,
 }
 
 /// One occurrence of a fault. Times are relative to the end of the warm-up.

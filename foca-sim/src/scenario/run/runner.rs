@@ -103,8 +103,21 @@ pub fn run_agents(
     seed: u64,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Counted, ScenarioError> {
+    run_agents_with_tags(scenario, 0, seed, progress)
+}
+
+/// Like [`run_agents`], but pads each agent's tags to `tag_bytes`. Only for the `foca-sim` binary.
+#[doc(hidden)]
+pub fn run_agents_with_tags(
+    scenario: &Scenario,
+    tag_bytes: u16,
+    seed: u64,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<Counted, ScenarioError> {
     scenario.validate()?;
-    count_members::<AgentMember>(scenario, &AgentRecipe::new(scenario)?, seed, progress)
+    let mut recipe = AgentRecipe::new(scenario)?;
+    recipe.tag_bytes = tag_bytes.into();
+    count_members::<AgentMember>(scenario, &recipe, seed, progress)
 }
 
 fn count_members<P: Participant>(
