@@ -278,11 +278,13 @@ impl JoinProgress {
             };
             let advice =
                 port_mismatch(&addr.to_string(), &seeds).filter(|_| kind == Cause::Unknown);
-            let advice = advice
-                .as_deref()
-                .unwrap_or("if this is the first member, all is well");
+            let advice = match (advice, self.contacted_at) {
+                (Some(advice), _) => format!("; {advice}"),
+                (None, None) => "; if this is the first member, all is well".to_owned(),
+                (None, Some(_)) => String::new(),
+            };
             tracing::warn!(
-                "no answer for {} s from {}: {explanation}; {advice}",
+                "no answer for {} s from {}: {explanation}{advice}",
                 waited.as_secs(),
                 list_seeds(&seeds)
             );

@@ -69,6 +69,18 @@ fn failed_join_is_logged_until_it_succeeds() {
 }
 
 #[test]
+fn node_that_has_lost_its_peers_is_not_called_the_first_member() {
+    let net = Net::new();
+    let lines = lines(|| {
+        let (_first, mut second) = net.pair();
+        run(&net, &mut [&mut second], 60);
+    });
+    let warning = lines.last().expect("a line");
+    let end = format!("it cannot send to our address {}", Net::addr(1));
+    assert!(warning.ends_with(&end), "{warning}");
+}
+
+#[test]
 fn node_without_other_seeds_logs_no_warning() {
     let net = Net::new();
     let lines = lines(|| {
