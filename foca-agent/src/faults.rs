@@ -1,6 +1,7 @@
 //! The agent's lasting faults, for `/metrics` and `foca-agent info`. Those of the node come from
 //! `Handle::faults`.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,10 @@ pub(crate) fn raise(kind: &str, message: String) -> RaisedFault {
 
 pub(crate) fn current() -> Vec<Fault> {
     lock(&FAULTS).clone()
+}
+
+pub(crate) fn kinds() -> BTreeSet<String> {
+    current().into_iter().map(|fault| fault.kind).collect()
 }
 
 #[cfg(test)]

@@ -3,7 +3,6 @@
 //! Counters with a label per handler are in `handlers::metrics`. The metrics of the HTTP server
 //! come from `foca-http`, and those of the node from `foca-runtime`.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
@@ -55,8 +54,7 @@ pub(crate) fn render() -> String {
         MetricKind::Gauge,
         "Lasting faults of the agent, by kind.",
     );
-    let kinds = faults::current().into_iter().map(|fault| fault.kind);
-    for kind in BTreeSet::from_iter(kinds) {
+    for kind in faults::kinds() {
         writer.sample(name, &[("kind", &kind)], 1);
     }
     writer.finish()

@@ -30,6 +30,11 @@ pub(crate) struct Info {
     pub(crate) faults: Vec<Fault>,
     #[serde(default)]
     pub(crate) agent_faults: Vec<Fault>,
+    /// The peers that respond only through relays.
+    #[serde(default)]
+    pub(crate) relayed: Vec<MemberRef>,
+    /// A summary of recently rejected datagrams.
+    pub(crate) rejected: Option<String>,
     /// The agent's transport and protocol settings. Absent in responses from 0.1.0 agents.
     pub(crate) tuning: Option<ActiveTuning>,
 }
@@ -49,6 +54,8 @@ pub(crate) struct HandlerStatus {
     pub(crate) on: String,
     pub(crate) run: String,
     pub(crate) code: Option<i32>,
+    #[serde(default)]
+    pub(crate) timed_out: bool,
 }
 
 /// The response of `GET /v1/members`.

@@ -7,7 +7,7 @@ use crate::cli::client_args::InfoOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format::times;
 use crate::client::output::{print_json, print_text};
-use crate::client::schema::{HandlerStatus, Info, MemberCounts};
+use crate::client::schema::{HandlerStatus, Info, MemberCounts, MemberRef};
 use crate::commands::info_member::diagnose;
 use crate::util::time::{age, now};
 
@@ -67,6 +67,7 @@ fn describe(info: &Info, now: f64) -> String {
         0 => String::new(),
         count => format!("this process stalled {}\n", times(count)),
     };
+    let network = describe_network(info);
     let handlers = info.handlers.iter().flatten();
     let handlers: String = handlers.filter_map(describe_handler).collect();
     let faults = info.faults.iter().chain(&info.agent_faults);
@@ -78,17 +79,34 @@ fn describe(info: &Info, now: f64) -> String {
     format!(
         "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
          members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n\
-         {tuning}{stalled}{handlers}{faults}",
+         {tuning}{stalled}{network}{handlers}{faults}",
         info.addr,
         info.version,
         age(now - info.started)
     )
 }
 
-/// Returns a line that reports the handler's exit code if its most recent run failed.
+/// Returns a line each for broken links and rejected datagrams, if there are any.
+fn describe_network(info: &Info) -> String {
+    let mut lines = String::new();
+    if !info.relayed.is_empty() {
+        let peers: Vec<&str> = info.relayed.iter().map(MemberRef::label).collect();
+        let peers = peers.join(", ");
+        lines += &format!("direct probes fail, and only relays reach: {peers}\n");
+    }
+    if let Some(rejected) = &info.rejected {
+        lines += &format!("datagrams were recently rejected: {rejected}\n");
+    }
+    lines
+}
+
+/// Returns a line that reports the handler's most recent run if that failed.
 fn describe_handler(handler: &HandlerStatus) -> Option<String> {
-    let code = handler.code.filter(|code| *code != 0)?;
     let HandlerStatus { on, run, .. } = handler;
+    if handler.timed_out {
+        return Some(format!("handler {on}={run} timed out last time\n"));
+    }
+    let code = handler.code.filter(|code| *code != 0)?;
     Some(format!(
         "handler {on}={run} failed last time, with exit code {code}\n"
     ))
@@ -111,5 +129,14 @@ mod tests {
         let alone = "ready, but alone: this is the first member or it is isolated; no response yet from 10.0.0.2:7946";
         assert_eq!(ready(r#""unanswered":"10.0.0.2:7946","#), alone);
         assert!(ready("").starts_with("ready; the member list has not matched"));
+    }
+
+    #[test]
+    fn relayed_peers_are_named() {
+        let info = r#"{"addr":"10.0.0.1:7946","name":"db1","cluster":"","version":"0.1.8","started":0,
+            "members":{"alive":4,"suspect":0,"down":0,"left":0},"view":"0","stalled":0,
+            "relayed":[{"addr":"10.0.0.2:7946","name":"db2"},{"addr":"10.0.0.3:7946","name":""}]}"#;
+        let info = describe(&parse(info).expect("valid"), 9.0);
+        assert!(info.ends_with("only relays reach: db2, 10.0.0.3:7946\n"));
     }
 }

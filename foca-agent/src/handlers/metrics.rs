@@ -26,6 +26,7 @@ struct Inner {
     runs: [Totals; Outcome::ALL.len()],
     last: Option<f64>,
     code: Option<i32>,
+    timed_out: bool,
     delayed_batches: u64,
 }
 
@@ -45,6 +46,7 @@ pub(crate) struct HandlerInfo {
     /// When the handler's most recent run finished, in seconds since the Unix epoch.
     last: Option<f64>,
     code: Option<i32>,
+    timed_out: bool,
 }
 
 impl Counters {
@@ -58,6 +60,7 @@ impl Counters {
         if code.is_some() {
             inner.last = Some(now());
             inner.code = code;
+            inner.timed_out = outcome == Outcome::TimedOut;
         }
         count
     }
@@ -85,6 +88,7 @@ impl Counters {
             dropped: count(Outcome::Dropped),
             last: inner.last,
             code: inner.code,
+            timed_out: inner.timed_out,
         }
     }
 }

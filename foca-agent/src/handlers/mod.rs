@@ -11,6 +11,7 @@ pub(crate) mod spec;
 pub(crate) mod stderr;
 mod user_events;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -42,6 +43,8 @@ struct Info {
     /// Only the control socket exposes these, because they contain paths and may quote files.
     #[serde(skip_serializing_if = "Option::is_none")]
     agent_faults: Option<Vec<Fault>>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    agent_fault_kinds: BTreeSet<String>,
 }
 
 impl Handlers {
@@ -108,6 +111,7 @@ impl Handlers {
                 .collect(),
             tuning: tuning.clone(),
             agent_faults: shows_commands.then(faults::current),
+            agent_fault_kinds: faults::kinds(),
         };
         let handlers = self.clone();
         let metrics = move || {

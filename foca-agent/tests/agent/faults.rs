@@ -102,6 +102,15 @@ fn members_handler_is_a_fault_until_it_succeeds() {
     wait_until(TIMEOUT, "info names both handlers", || {
         (fault_lines(&socket).len() == 2).then_some(())
     });
+    let (_, info) = cli(&socket, "info");
+    assert!(info.contains("false failed last time, with exit code 1\n"));
+    assert!(info.contains("sleep 60 timed out last time\n"), "{info}");
+    let public = get(&agent, "/v1/info");
+    assert!(
+        public.contains(r#""code":143,"timed_out":true"#),
+        "{public}"
+    );
+    assert!(public.contains(r#""agent_fault_kinds":["members_handler"]"#));
     fs::write(&fixed, "").expect("a file");
     // A change runs the handlers before their retry.
     assert_eq!(cli_output(&socket, "tags zone=a").0, 0);
