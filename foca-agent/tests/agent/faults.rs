@@ -118,6 +118,18 @@ fn members_handler_is_a_fault_until_it_succeeds() {
 }
 
 #[test]
+fn info_shows_why_datagrams_are_rejected() {
+    let [ours, theirs] = ["rejecting", "rejected"].map(TestCluster::new);
+    let (a, socket) = ours.start("a", &[]);
+    assert!(!cli(&socket, "info").1.contains("datagrams were"));
+    let (b, _) = theirs.start("b", &["-a", &a.addr.to_string()]);
+    let line = format!("rejected: 1 was of another cluster, from {}\n", b.addr);
+    wait_until(TIMEOUT, "info names the cause", || {
+        cli(&socket, "info").1.contains(&line).then_some(())
+    });
+}
+
+#[test]
 fn pem_secret_is_a_fault_until_it_is_rotated_out() {
     let cluster = TestCluster::new("pem-fault");
     let path = directory("pem-fault-files").join("secret");

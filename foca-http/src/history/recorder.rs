@@ -27,7 +27,7 @@ const PROBE_FAILURE_WINDOW: Duration = Duration::from_secs(60);
 
 /// Maximum number of characters of a member name in the history. Longer names are truncated,
 /// because they are untrusted.
-const NAME_CHARS_MAX: usize = 64;
+pub(crate) const NAME_CHARS_MAX: usize = 64;
 
 const STACK_BYTES: usize = 262_144;
 

@@ -6,6 +6,7 @@ use foca_runtime::protocol::{Broadcasts, Codec};
 use foca_runtime::{Addressable, Handle, State};
 use serde::Serialize;
 
+use crate::history::recorder::NAME_CHARS_MAX;
 use crate::history::{History, unix_seconds};
 
 #[derive(Serialize)]
@@ -32,6 +33,17 @@ pub(crate) struct Info {
     stalled: u64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     faults: Vec<Fault>,
+    /// The peers that respond only through relays.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    relayed: Vec<Peer>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rejected: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Peer {
+    addr: String,
+    name: String,
 }
 
 #[derive(Serialize)]
@@ -71,6 +83,13 @@ impl Info {
             kind: fault.kind,
             message: fault.message,
         });
+        let relayed = node.relayed_peers().into_iter().map(|id| {
+            let name = view.get(id.addr()).map_or("", |member| member.name());
+            Peer {
+                addr: id.endpoint().to_string(),
+                name: name.chars().take(NAME_CHARS_MAX).collect(),
+            }
+        });
         Self {
             addr: node.identity().endpoint().to_string(),
             name: view.me().map_or("", |me| me.name()).to_owned(),
@@ -93,6 +112,8 @@ impl Info {
             rtt: stats.smoothed_rtt.as_secs_f64(),
             stalled: node.driver_stats().stalls,
             faults: faults.collect(),
+            relayed: relayed.collect(),
+            rejected: node.recent_rejections(),
         }
     }
 }

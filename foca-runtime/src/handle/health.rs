@@ -136,4 +136,29 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         let failures = &state.engine.node.diagnostics().probe_failures;
         failures.iter().cloned().collect()
     }
+
+    /// Returns the active peers that respond only through relays: eight probes have needed one since
+    /// the last direct response. The link to such a peer is broken in at least one direction, so
+    /// queries to it fail.
+    #[must_use]
+    pub fn relayed_peers(&self) -> Vec<I> {
+        self.with_node(|node| {
+            let failures = &node.diagnostics().probe_failures;
+            let is_active = |id: &I| {
+                let member = node.core().member(id.addr());
+                member.is_some_and(|member| member.id == *id && member.state.is_active())
+            };
+            let peers = failures.iter().map(|peer| &peer.id);
+            let peers = peers.filter(|id| failures.needs_relay(id) && is_active(id));
+            peers.cloned().collect()
+        })
+    }
+
+    /// Describes the rejected datagrams for operators, if a warning about them was logged within
+    /// the last [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL).
+    #[must_use]
+    pub fn recent_rejections(&self) -> Option<String> {
+        self.shared()
+            .command(|state, now| state.engine.node.diagnostics().rejects.recent(now))
+    }
 }

@@ -61,6 +61,12 @@ where
         for fault in self.faults() {
             writer.sample("foca_fault", &[("kind", fault.kind)], 1);
         }
+        let name = "foca_probes_relayed_total";
+        let help = "Probes that were acknowledged only through a relay.";
+        writer.describe(name, MetricKind::Counter, help);
+        let relayed = self.with_node(|node| node.diagnostics().probe_failures.relayed_total);
+        writer.sample(name, &[], relayed);
+        write_relayed(&mut writer, &view, &self.relayed_peers());
         write_counters(&mut writer, "foca", self.stats().iter());
         write_counters(&mut writer, "foca_driver", self.driver_stats().iter());
         write_counters(&mut writer, "foca_meta", self.meta_stats().iter());
@@ -146,6 +152,16 @@ fn write_departed<I: Addressable>(
         let addr = member.id.endpoint().to_string();
         let labels = [("addr", &*addr), ("name", &member.short_name())];
         writer.sample(name, &labels, unix_seconds(member.since()));
+    }
+}
+
+fn write_relayed<I: Addressable>(writer: &mut PrometheusWriter, view: &View<I>, peers: &[I]) {
+    let name = "foca_member_relayed";
+    let help = "Peers that respond only through relays.";
+    writer.describe(name, MetricKind::Gauge, help);
+    for member in peers.iter().filter_map(|id| view.get(id.addr())) {
+        let addr = member.id.endpoint().to_string();
+        writer.sample(name, &[("addr", &addr), ("name", &member.short_name())], 1);
     }
 }
 

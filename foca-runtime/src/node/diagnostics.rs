@@ -15,7 +15,7 @@ use crate::{Addressable, Endpoint};
 pub(crate) struct Diagnostics<I: Addressable> {
     pub(crate) isolation: IsolationDetector,
     pub(crate) probe_failures: ProbeFailureLog<I>,
-    pub(super) rejects: RejectLog<Endpoint<I>>,
+    pub(crate) rejects: RejectLog<Endpoint<I>>,
     pub(super) name_conflict: NameConflict<I>,
     slow_network: SlowNetwork,
     overload: OverloadLog,

@@ -229,7 +229,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     fn record_probe_failure(&mut self) {
         let log = &mut self.diagnostics.probe_failures;
         if let Some(id) = self.foca.take_relayed_probe() {
-            log.record(id);
+            log.record_relayed(id);
         }
         if let Some(id) = self.foca.take_probe_failure() {
             log.record(id);
@@ -346,6 +346,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     #[must_use]
     pub fn take_round_trip(&mut self) -> Option<(Endpoint<I>, RoundTrip)> {
         let (peer, step) = self.foca.take_round_trip()?;
+        if step == RoundTrip::Completed {
+            self.diagnostics.probe_failures.on_direct_response(&peer);
+        }
         Some((peer.to_endpoint(), step))
     }
 

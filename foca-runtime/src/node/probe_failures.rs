@@ -1,10 +1,17 @@
 //! Per-peer statistics of failed probes.
 
+use std::collections::BTreeMap;
 use std::time::SystemTime;
+
+use foca_core::Identity;
 
 /// Maximum number of peers whose failed probes are tracked. The peer whose most recent failure is
 /// oldest is evicted first.
 pub const PROBE_FAILURES_MAX: usize = 256;
+
+/// Number of consecutive relayed probes after which a peer counts as reachable only through relays.
+/// With 10 % packet loss, about two in a million such series occur by chance.
+const RELAYED_PROBES_MIN: u64 = 8;
 
 /// The probes from this node that one peer did not acknowledge directly.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -19,18 +26,23 @@ pub struct ProbeFailures<I> {
 }
 
 /// Counts of failed probes for each peer, ordered from the least to the most recent failure.
-pub(crate) struct ProbeFailureLog<I> {
+pub(crate) struct ProbeFailureLog<I: Identity> {
     members: Vec<ProbeFailures<I>>,
+    /// The probes of each of `members` that needed a relay since its last direct response.
+    relayed: BTreeMap<I::Addr, u64>,
+    pub(crate) relayed_total: u64,
     pub(crate) forgotten: u64,
     /// Whether a probe has failed since the election last asked. One that succeeded through a relay
     /// does not count.
     pub(super) has_new: bool,
 }
 
-impl<I: PartialEq> ProbeFailureLog<I> {
+impl<I: Identity> ProbeFailureLog<I> {
     pub(crate) const fn new() -> Self {
         Self {
             members: Vec::new(),
+            relayed: BTreeMap::new(),
+            relayed_total: 0,
             forgotten: 0,
             has_new: false,
         }
@@ -41,11 +53,27 @@ impl<I: PartialEq> ProbeFailureLog<I> {
         self.members.iter().rev()
     }
 
+    /// Returns whether the recent probes of `id` have all needed a relay.
+    pub(crate) fn needs_relay(&self, id: &I) -> bool {
+        let probes = self.relayed.get(id.addr());
+        probes.is_some_and(|probes| *probes >= RELAYED_PROBES_MIN)
+    }
+
+    pub(super) fn on_direct_response(&mut self, addr: &I::Addr) {
+        self.relayed.remove(addr);
+    }
+
+    pub(super) fn record_relayed(&mut self, id: I) {
+        *self.relayed.entry(id.addr().clone()).or_default() += 1;
+        self.relayed_total += 1;
+        self.record(id);
+    }
+
     pub(crate) fn record(&mut self, id: I) {
         let known = self.members.iter().position(|member| member.id == id);
         let times = known.map_or(0, |known| self.members.remove(known).times);
         if self.members.len() == PROBE_FAILURES_MAX {
-            self.members.remove(0);
+            self.relayed.remove(self.members.remove(0).id.addr());
             self.forgotten += 1;
         }
         self.members.push(ProbeFailures {
@@ -59,16 +87,21 @@ impl<I: PartialEq> ProbeFailureLog<I> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::NodeId;
 
     #[test]
     fn least_recently_failed_peer_is_evicted() {
+        let id = |port| NodeId::new(([10, 0, 0, 1], port as u16).into(), 1);
         let mut probe_failures = ProbeFailureLog::new();
-        for id in (0..PROBE_FAILURES_MAX).chain([0, 1_000]) {
-            probe_failures.record(id);
+        for port in (0..PROBE_FAILURES_MAX).chain([0, 1_000]) {
+            probe_failures.record_relayed(id(port));
         }
-        let times = |id| {
+        assert_eq!(probe_failures.relayed.len(), PROBE_FAILURES_MAX);
+        let times = |port| {
             let mut members = probe_failures.members.iter();
-            members.find(|peer| peer.id == id).map(|peer| peer.times)
+            members
+                .find(|peer| peer.id == id(port))
+                .map(|peer| peer.times)
         };
         assert_eq!([times(0), times(1), times(2)], [Some(2), None, Some(1)]);
         assert_eq!(

@@ -15,6 +15,8 @@ use crate::log_throttle::LogThrottle;
 pub(crate) struct RejectLog<A> {
     /// Rejections not logged yet, by the index of their reason in [`Reject::all`].
     waiting: BTreeMap<usize, Rejected<A>>,
+    /// The summary that was logged last.
+    summary: String,
     throttle: LogThrottle,
 }
 
@@ -47,6 +49,7 @@ impl<A: Display> RejectLog<A> {
     pub(crate) fn new() -> Self {
         Self {
             waiting: BTreeMap::new(),
+            summary: String::new(),
             throttle: LogThrottle::default(),
         }
     }
@@ -86,8 +89,14 @@ impl<A: Display> RejectLog<A> {
             .iter()
             .map(|(reason, entry)| entry.describe(Reject::all()[**reason]));
         let reasons: Vec<String> = reasons.collect();
-        tracing::warn!("datagrams were rejected; {}", reasons.join("; "));
+        self.summary = reasons.join("; ");
+        tracing::warn!("datagrams were rejected; {}", self.summary);
         self.waiting.clear();
+    }
+
+    /// Returns the last summary until the next one is due.
+    pub(crate) fn recent(&self, now: Instant) -> Option<String> {
+        (now < self.throttle.window_end()).then(|| self.summary.clone())
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {

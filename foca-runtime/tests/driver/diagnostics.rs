@@ -37,6 +37,87 @@ fn blocked_link_is_reported_although_relays_hide_it() {
     }
 }
 
+fn relayed_series(member: &Member) -> Vec<String> {
+    let metrics = member.handle.prometheus();
+    let lines = metrics.lines();
+    let series = lines.filter_map(|line| line.strip_prefix("foca_member_relayed"));
+    series.map(str::to_owned).collect()
+}
+
+fn relayed_probes(member: &Member) -> u64 {
+    let metrics = member.handle.prometheus();
+    let mut lines = metrics.lines();
+    let count = lines.find_map(|line| line.strip_prefix("foca_probes_relayed_total "));
+    count.expect("the counter").parse().expect("a number")
+}
+
+fn lan_member(net: &Net, n: u16) -> Member {
+    net.member_with(n, |config| {
+        let config = config.config(Config::lan()).seeds([Net::addr(0)]);
+        config.name(format!("m{n}"))
+    })
+}
+
+#[test]
+fn both_ends_of_a_broken_link_name_each_other_while_it_lasts() {
+    let net = Net::new();
+    let mut members = [0, 1, 2, 3].map(|n| lan_member(&net, n));
+    net.run(&mut members.each_mut(), 30 * SECOND);
+    let series = |n| vec![format!("{{addr=\"{}\",name=\"m{n}\"}} 1", Net::addr(n))];
+    let named = [vec![], vec![], series(3), series(2)];
+    net.cut_one_way(&[2], &[3]);
+    net.run(&mut members.each_mut(), 60 * SECOND);
+    assert_eq!(members.each_ref().map(relayed_series), named);
+    let has_count = |member| relayed_probes(member) > 0;
+    assert_eq!(
+        members.each_ref().map(has_count),
+        [false, false, true, true]
+    );
+
+    net.heal();
+    net.run(&mut members.each_mut(), 15 * SECOND);
+    assert_eq!(members.each_ref().map(relayed_series), [[""; 0]; 4]);
+
+    net.cut_one_way(&[2], &[3]);
+    net.run(&mut members.each_mut(), 60 * SECOND);
+    assert_eq!(members.each_ref().map(relayed_series), named);
+    net.run(&mut members.each_mut()[..3], 60 * SECOND);
+    assert_eq!(members[2].handle.relayed_peers(), [], "the peer is down");
+}
+
+#[test]
+fn ordinary_loss_names_no_peer() {
+    let net = Net::new();
+    let mut members = [0, 1, 2, 3, 4].map(|n| lan_member(&net, n));
+    net.lose_every(10);
+    for _ in 0..600 {
+        net.run(&mut members.each_mut(), SECOND);
+        for member in &members {
+            assert_eq!(member.handle.relayed_peers(), []);
+        }
+    }
+    assert!(members.iter().map(relayed_probes).sum::<u64>() > 200);
+}
+
+#[test]
+fn rejections_are_reported_while_they_last() {
+    let net = Net::new();
+    let keyed = |n| net.member_with(n, |config| config.seeds([Net::addr(0)]).secret([1; 32]));
+    let mut members = [0, 1].map(keyed);
+    net.run(&mut members.each_mut(), 10 * SECOND);
+    assert_eq!(members[1].handle.recent_rejections(), None);
+    members[1].handle.set_secret([2; 32]).expect("a key");
+    for _ in 0..10 {
+        net.run(&mut members.each_mut(), 20 * SECOND);
+        let summary = members[1].handle.recent_rejections().expect("a summary");
+        assert!(summary.contains("a key that we do not have"), "{summary}");
+        assert!(summary.contains("from 10.0.0.1:7000"), "{summary}");
+    }
+    members[1].handle.set_secret([1; 32]).expect("a key");
+    net.run(&mut members.each_mut(), 121 * SECOND);
+    assert_eq!(members[1].handle.recent_rejections(), None);
+}
+
 #[test]
 fn name_conflict_is_a_fault_while_it_lasts() {
     let net = Net::new();
