@@ -101,27 +101,31 @@ def readme_service() -> dict[str, Any]:
     """Return the README's service, with a handler that fails unless its payload is a small size."""
     readme = (EXAMPLES.parent / "README.md").read_text()
     blocks = (block.split("```")[0] for block in readme.split("```python\n")[1:])
-    (code,) = (block for block in blocks if "await serve()" in block)
-    service = {"asyncio": asyncio, "foca_cluster": foca_cluster, "addr": "127.0.0.1:0"}
-    service["handle"] = lambda name, payload: bytes(int(payload))
+    (code,) = (block for block in blocks if "def respond(" in block)
+
+    def handle(name: str, payload: bytes) -> bytes:
+        if not payload.isdigit():
+            raise ValueError("no size: " + os.fsdecode(payload))
+        return bytes(int(payload))
+
+    service = {"asyncio": asyncio, "foca_cluster": foca_cluster, "signal": signal, "handle": handle}
     exec(code, service)
     return service
 
 
-def test_readme_responder_survives_failures_and_ends_after_the_leave() -> None:
+def test_readme_service_survives_failures_and_leaves_on_sigterm() -> None:
     async def main() -> None:
         async with foca_cluster.join("127.0.0.1:0", tags={"role": "client"}) as client:
-
-            async def serve() -> None:
-                (peer,) = (m for m in await client.wait_for_members(2, 30) if not m.is_me)
-                for payload, words in [("no number", "invalid literal"), ("2000", "1,024")]:
-                    with pytest.raises(foca_cluster.UnansweredError, match=words):
-                        await client.query(peer, "get", payload, timeout=30)
-                assert await client.query(peer, "get", "1", timeout=30) == bytes(1)
-
             service = readme_service()
-            service.update(serve=serve, seeds=[client.addr])
-            await asyncio.wait_for(service["main"](), 50)
+            service.update(addr="127.0.0.1:0", seeds=[client.addr])
+            running = asyncio.create_task(service["main"]())
+            (peer,) = (m for m in await client.wait_for_members(2, 30) if not m.is_me)
+            for payload, words in [(b"\xff", "no size"), (b"2000", "1,024")]:
+                with pytest.raises(foca_cluster.UnansweredError, match=words):
+                    await client.query(peer, "get", payload, timeout=30)
+            assert await client.query(peer, "get", "1", timeout=30) == bytes(1)
+            signal.raise_signal(signal.SIGTERM)
+            await asyncio.wait_for(running, 30)
 
     asyncio.run(main())
 

@@ -34,7 +34,7 @@ pub(crate) fn back_up_foreign(file: &AtomicFile) {
 /// Warns like [`back_up_foreign`], but writes nothing.
 pub(crate) fn report_foreign(file: &AtomicFile) {
     if is_foreign(file.path()) {
-        warn_replaced(file.path(), "a start makes a backup first");
+        warn_replaced(file.path(), "a start first tries to make a backup");
     }
 }
 

@@ -40,8 +40,9 @@ def lifespan(
             exceptions are logged. A task that has joined an election is then restarted after 1 to
             30 seconds, because its peers still wait for this node. If the node leads any election
             that the task has joined, it steps down. The tasks are cancelled before the node
-            leaves, so that a leader's job stops first. To handle queries until the leave ends,
-            wrap that loop in ``asyncio.shield``: it ends by itself then.
+            leaves, so that a leader starts no further job. A job in a thread runs on, and can
+            overlap with the next leader's. To handle queries until the leave ends, wrap that loop
+            in ``asyncio.shield``: it ends by itself then.
 
     """
 
