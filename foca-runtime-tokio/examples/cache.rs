@@ -92,6 +92,7 @@ fn serve(socket: &UdpSocket, node: &Handle, values: &Values) {
             return;
         }
         // An error concerns one datagram. Windows reports a client's closed port this way.
+        let received = received.inspect_err(|error| eprintln!("cannot receive: {error}"));
         let Ok((len, from)) = received else { continue };
         let request = String::from_utf8_lossy(&buffer[..len]);
         let (text, time) = request.split_once('\n').unwrap_or((&request, ""));

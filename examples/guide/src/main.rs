@@ -87,7 +87,8 @@ async fn lead(node: &Handle, period: Duration, job: fn(&Handle) -> Result<()>) -
             continue;
         }
         let node = node.clone();
-        if let Err(error) = spawn_blocking(move || job(&node)).await? {
+        let outcome = spawn_blocking(move || job(&node)).await;
+        if let Err(error) = outcome.unwrap_or_else(|panic| Err(panic.into())) {
             eprintln!("the job failed: {error}");
         }
     }

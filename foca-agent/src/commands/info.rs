@@ -7,8 +7,9 @@ use crate::cli::client_args::InfoOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format::times;
 use crate::client::output::{print_json, print_text};
-use crate::client::schema::{HandlerStatus, Info, MemberCounts, MemberRef};
+use crate::client::schema::{HandlerStatus, Info, MemberCounts};
 use crate::commands::info_member::diagnose;
+use crate::util::member_names::{few, printable};
 use crate::util::time::{age, now};
 
 pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
@@ -90,8 +91,10 @@ fn describe(info: &Info, now: f64) -> String {
 fn describe_network(info: &Info) -> String {
     let mut lines = String::new();
     if !info.relayed.is_empty() {
-        let peers: Vec<&str> = info.relayed.iter().map(MemberRef::label).collect();
-        let peers = peers.join(", ");
+        let peers = few(
+            info.relayed.iter().map(|peer| printable(peer.label())),
+            ", ",
+        );
         lines += &format!("direct probes fail, and only relays reach: {peers}\n");
     }
     if let Some(rejected) = &info.rejected {
@@ -135,8 +138,8 @@ mod tests {
     fn relayed_peers_are_named() {
         let info = r#"{"addr":"10.0.0.1:7946","name":"db1","cluster":"","version":"0.1.8","started":0,
             "members":{"alive":4,"suspect":0,"down":0,"left":0},"view":"0","stalled":0,
-            "relayed":[{"addr":"10.0.0.2:7946","name":"db2"},{"addr":"10.0.0.3:7946","name":""}]}"#;
+            "relayed":[{"addr":"10.0.0.2:7946","name":"db\n2"},{"addr":"10.0.0.3:7946","name":""}]}"#;
         let info = describe(&parse(info).expect("valid"), 9.0);
-        assert!(info.ends_with("only relays reach: db2, 10.0.0.3:7946\n"));
+        assert!(info.ends_with("only relays reach: db\u{fffd}2, 10.0.0.3:7946\n"));
     }
 }

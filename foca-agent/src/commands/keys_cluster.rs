@@ -181,7 +181,7 @@ impl Row {
         let error = keys.is_none().then(|| match response.error.as_deref() {
             Some("down") => "down: bring it back, or remove it with `foca-agent forget`".to_owned(),
             Some("unanswered" | "takes_no_part") => format!(
-                "version 0.1.0 or an application: check it with `foca-agent keys --secret-file FILE {addr}`"
+                "version 0.1.0, an application or a device: check it with `foca-agent keys --secret-file FILE {addr}`"
             ),
             _ => response.message.as_deref().unwrap_or("invalid response").to_owned(),
         });

@@ -10,7 +10,7 @@ const PAGE: &str = include_str!("dashboard.html");
 /// Content security policy that allows only the dashboard's own script and style, identified by
 /// their hashes, and requests to this server.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; \
-    script-src 'sha256-4T32Cs4A3uoF5QW7U4qb28aUilN0+lZOoa9MT6BEufY='; style-src 'sha256-1VjanHVGehdvouAExk7nQ83LTbxak48euzFBh3Qhqjc='; \
+    script-src 'sha256-oo5RqgsUpJPTJBa6m2Z5bxI5EoKh6vLB2LEhUIwqmOI='; style-src 'sha256-1VjanHVGehdvouAExk7nQ83LTbxak48euzFBh3Qhqjc='; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 pub(crate) fn dashboard() -> Response<Body> {

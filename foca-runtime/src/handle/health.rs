@@ -158,7 +158,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// the last [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL).
     #[must_use]
     pub fn recent_rejections(&self) -> Option<String> {
-        self.shared()
-            .command(|state, now| state.engine.node.diagnostics().rejects.recent(now))
+        self.with_node(|node| node.diagnostics().rejects.recent(node.now()))
     }
 }
