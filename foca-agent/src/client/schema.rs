@@ -127,9 +127,14 @@ impl Response {
         self.error.as_deref() == Some("down")
     }
 
-    /// Returns whether the member has no handler for the query.
+    /// Returns whether the member has no handler for the query, or for any.
     pub(crate) fn is_declined(&self) -> bool {
-        self.error.as_deref() == Some("unanswered")
+        self.error.as_deref() == Some("unanswered") || self.has_no_queries()
+    }
+
+    /// Returns whether the member has shown, in the ack of a probe, that it does not support queries.
+    pub(crate) fn has_no_queries(&self) -> bool {
+        self.error.as_deref() == Some("takes_no_part")
     }
 }
 

@@ -30,6 +30,9 @@ pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
 
 fn describe(response: &Response, own: &Info) -> String {
     let time = response.seconds * 1_000.0;
+    if response.has_no_queries() {
+        return format!("{time:.1} ms, membership only: it does not support queries");
+    }
     // An agent never declines or fails a status query.
     if response.is_declined() || response.code.is_some_and(|code| code != 0) {
         return format!("{time:.1} ms, not an agent");

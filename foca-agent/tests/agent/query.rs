@@ -270,10 +270,9 @@ fn ping_accepts_library_members_and_query_does_not() {
             let (code, text) = cli(&socket, "ping declines fails");
             assert_eq!(code, 0, "{text}");
             assert_eq!(text.matches("not an agent").count(), 2, "{text}");
-            // Nothing shows that this agent reaches the third.
             let (code, text, _) = cli_output(&socket, "ping");
             assert!(
-                code == 1 && text.contains("not support queries; it probably runs membership only"),
+                code == 0 && text.contains("ms, membership only: it does not support queries"),
                 "{text}"
             );
             let (code, json) = cli(&socket, "ping declines --json");
