@@ -141,11 +141,6 @@ impl<'a> Cluster<'a> {
         EPOCH_MILLIS + self.now().as_micros() / 1_000
     }
 
-    /// Returns the planned number of members, including devices.
-    pub(super) const fn size(&self) -> u16 {
-        self.plan.nodes + self.world.devices
-    }
-
     /// Returns the quorum of the main election.
     pub(super) fn quorum(&self) -> usize {
         self.world.main().quorum

@@ -132,7 +132,7 @@ impl<'a> Run<'a> {
     /// violation.
     pub(super) fn recover(&mut self) -> bool {
         let plan = self.cluster.plan;
-        let deadline = self.cluster.now() + heals_within(&plan.config, self.cluster.size());
+        let deadline = self.cluster.now() + heals_within(&plan.config, self.cluster.world.size());
         let elections = 0..self.cluster.world.elections.len();
         let mut agreed_since = None;
         let mut elected_since = None;

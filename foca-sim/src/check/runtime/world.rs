@@ -96,6 +96,11 @@ impl World {
         self
     }
 
+    /// Returns the planned number of members, including devices.
+    pub(super) const fn size(&self) -> u16 {
+        self.nodes + self.devices
+    }
+
     pub(super) fn main(&self) -> &Electorate {
         &self.elections[MAIN]
     }
