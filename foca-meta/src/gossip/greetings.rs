@@ -9,7 +9,6 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::gossip::PULL_TIMEOUT_MIN;
 use crate::outbox::{Message, Outbox, Peer};
 use crate::store::Store;
 use crate::store::key::Key;
@@ -24,6 +23,9 @@ const ATTEMPTS_AWAITED: u8 = 2;
 /// Maximum number of greetings that await a response. Those for hosts without power stay in the
 /// socket's send buffer until ARP fails, and must not fill it.
 const IN_FLIGHT_MAX: usize = 32;
+
+/// Minimum time before a greeting is repeated, however short `probe_rtt` is.
+const TIMEOUT_MIN: Duration = Duration::from_millis(50);
 
 /// Number of rounds per `probe_rtt`.
 const ROUNDS_PER_RTT: u32 = 5;
@@ -79,7 +81,7 @@ impl<I: Identity> Greetings<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, impl Codec<I>, impl Broadcasts<I>>,
     ) {
-        let timeout = PULL_TIMEOUT_MIN.max(foca.config().probe_rtt);
+        let timeout = TIMEOUT_MIN.max(foca.config().probe_rtt);
         self.members
             .retain(|key, greeting| match foca.is_extended(&greeting.id) {
                 _ if store.get(*key).is_some() => false,

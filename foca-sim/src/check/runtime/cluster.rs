@@ -9,12 +9,11 @@ use foca_core::{Instant, State};
 use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
 use foca_sim_network::random::Dice;
 
-use super::devices::{DEVICE_SEEDS, FIRST_DEVICE};
 use super::invariant::{Invariant, Violation};
 use super::load::Load;
 use super::process::{Endpoint, Job, Process, host_addr};
 use super::roster::Replicas;
-use super::world::{MAIN, World};
+use super::world::{DEVICE_SEEDS, FIRST_DEVICE, MAIN, World};
 use crate::check::process_faults::{ProcessFault, ProcessFaults};
 use crate::check::{Feature, Plan};
 use crate::levels::DriverMachine;

@@ -4,13 +4,8 @@ use foca_runtime::{NodeConfig, NodeId, PostcardCodec};
 
 use super::cluster::Cluster;
 use super::process::Endpoint;
+use super::world::{DEVICE_SEEDS, FIRST_DEVICE};
 use crate::levels::DriverMachine;
-
-/// The host of the first device. Plans and drills use lower ones.
-pub(super) const FIRST_DEVICE: u16 = 500;
-
-/// The number of devices that are seeds. Those never reboot.
-pub(super) const DEVICE_SEEDS: u16 = 2;
 
 /// Boots or reboots the device with this index.
 pub(super) fn boot(cluster: &mut Cluster<'_>, index: u16) {

@@ -12,6 +12,12 @@ const BULK_MAX: usize = 60_000;
 /// Enough devices that a member is unlikely to meet another one with metadata by chance.
 const DEVICES: u16 = 50;
 
+/// The host of the first device. Plans and drills use lower ones.
+pub(super) const FIRST_DEVICE: u16 = 500;
+
+/// The number of devices that are seeds. Those never reboot.
+pub(super) const DEVICE_SEEDS: u16 = 2;
+
 /// The election that the drills are about. It has at least three hosts, and all spare ones.
 pub(super) const MAIN: usize = 0;
 
