@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: CC0-1.0
+//! A key-value service on the shared map: `shared-map GOSSIP HTTP [SEED...]`.
+
+mod routes;
+mod snapshot_file;
+
+use std::process::ExitCode;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use std::{env, io};
+
+use foca_runtime::SeedStatus;
+use foca_runtime_tokio::{Addresses, Handle, join};
+use shared_map::{DEFAULT_BYTES_PER_SECOND, Error, LargeQueries, Map, Settings};
+use tokio::net::TcpListener;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use crate::routes::Routes;
+use crate::snapshot_file::SnapshotFile;
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// The time limit for flushing writes at exit, and again for leaving.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[tokio::main]
+async fn main() -> ExitCode {
+    tracing_subscriber::fmt().with_writer(io::stderr).init();
+    if let Err(error) = run().await {
+        eprintln!("error: {error}");
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
+}
+
+async fn run() -> Result<()> {
+    let args: Vec<String> = env::args().skip(1).collect();
+    let [gossip, http, seeds @ ..] = &args[..] else {
+        return Err("usage: shared-map GOSSIP HTTP [SEED...]".into());
+    };
+    let secret = variable("FOCA_SECRET")?;
+    let rate = match variable("SHARED_MAP_RATE")? {
+        Some(rate) => (rate.parse().ok().filter(|rate| *rate >= 1_000))
+            .ok_or("SHARED_MAP_RATE must be a number of bytes per second, at least 1000")?,
+        None => DEFAULT_BYTES_PER_SECOND,
+    };
+    let listener = TcpListener::bind(http).await;
+    let listener = listener.map_err(|error| format!("cannot listen on {http}: {error}"))?;
+    let addrs = Addresses::new().bind(gossip)?.seeds(seeds)?;
+    let (node, _driver) = join(addrs, |config| match secret {
+        Some(secret) => config.cluster("shared-map").secret(secret),
+        None => config.cluster("shared-map"),
+    })
+    .await?;
+
+    let outcome = serve(&node, rate, listener).await;
+    let left = node.leave_gracefully(EXIT_TIMEOUT).await;
+    outcome?;
+    Ok(left?)
+}
+
+/// Runs the map until a signal arrives, and then passes its writes to the peers and the file.
+async fn serve(node: &Handle, rate: u32, listener: TcpListener) -> Result<()> {
+    // Subscribe first, because peers send queries as soon as they see the map's tag.
+    let mut queries = node.queries();
+    let large = LargeQueries::new(node, sleep, rate);
+    let (map, task) = Map::start(&large, "keys", Settings::default())?;
+    let handler = map.clone();
+    tokio::spawn(async move {
+        while let Some(query) = queries.next().await {
+            handler.handle(query);
+        }
+    });
+    let file = match variable("SHARED_MAP_SNAPSHOT")? {
+        Some(path) => Some(SnapshotFile::open(path.into(), map.clone()).await?),
+        None => None,
+    };
+    let task = tokio::spawn(task);
+
+    let outcome = tokio::select! {
+        biased;
+        outcome = terminated() => outcome.map_err(Into::into),
+        outcome = serve_once_synced(node, &map, listener) => outcome,
+        _ = task => Err(Error::Stopped.into()),
+    };
+    if timeout(EXIT_TIMEOUT, map.flush()).await.is_err() {
+        warn!("exiting before every peer has this member's writes");
+    }
+    if let Some(file) = file {
+        file.close().await?;
+    }
+    outcome
+}
+
+async fn serve_once_synced(node: &Handle, map: &Map, listener: TcpListener) -> Result<()> {
+    let addr = listener.local_addr()?;
+    let routes = Routes::new(map.clone());
+    let open = async {
+        let is_seed = || node.seeds().iter().any(|seed| seed.1 == SeedStatus::Local);
+        match map.synced().await {
+            // One member has to be the first, but only a seed should assume that it is.
+            Err(error @ Error::Isolated) if is_seed() => warn!("{error}"),
+            synced => synced?,
+        }
+        routes.is_synced.store(true, Ordering::Release);
+        info!(
+            "{} is serving http://{addr}/keys",
+            node.identity().socket_addr()
+        );
+        Ok(())
+    };
+    tokio::try_join!(open, routes.clone().serve(listener)).map(drop)
+}
+
+/// Reads an environment variable. An invalid one is an error, lest a secret be ignored.
+fn variable(name: &str) -> Result<Option<String>> {
+    let value = env::var_os(name).map(|value| value.into_string());
+    Ok(value
+        .transpose()
+        .map_err(|_| format!("{name} is not UTF-8"))?)
+}
+
+/// Waits for Ctrl-C or SIGTERM.
+async fn terminated() -> io::Result<()> {
+    #[cfg(unix)]
+    let mut terminate = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())?;
+    #[cfg(windows)]
+    let mut terminate = tokio::signal::windows::ctrl_close()?;
+    tokio::select! {
+        _ = terminate.recv() => Ok(()),
+        outcome = tokio::signal::ctrl_c() => outcome,
+    }
+}

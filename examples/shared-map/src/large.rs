@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: CC0-1.0
+//! Queries whose payload exceeds one datagram.
+//!
+//! Each part is an ordinary query, so foca retransmits and encrypts it. The last part follows once
+//! all others are acknowledged, and gets the application's response.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use foca_runtime::{Handle, NodeId, Query, QueryError};
+use futures_util::{StreamExt, stream};
+use serde::{Deserialize, Serialize};
+
+use crate::clock::Clock;
+use crate::pacer::Pacer;
+use crate::wire::{decode, encode};
+
+/// Maximum size of a large query's payload.
+pub const PAYLOAD_BYTES_MAX: usize = 4 << 20;
+
+/// A rate for a LAN: it needs an uplink of 400 Mbit/s.
+pub const DEFAULT_BYTES_PER_SECOND: u32 = 25_000_000;
+
+/// Payload per part. With the longest name, a datagram still fits foca's fallback size of 1 KiB.
+const PART_BYTES: usize = 832;
+
+/// What headers, encryption, UDP and IP add to a part or a response, at most.
+const OVERHEAD_BYTES: usize = 160;
+
+/// Parts in flight. A member handles 32 queries of a peer at a time, and others need some.
+const WINDOW: usize = 16;
+
+/// Limits on incomplete payloads. Beyond them, the one that has been idle longest is discarded.
+const INCOMPLETE_MAX: usize = 1_024;
+const INCOMPLETE_BYTES_MAX: usize = 8 * PAYLOAD_BYTES_MAX;
+
+#[derive(Deserialize, Serialize)]
+struct Header {
+    number: u32,
+    index: usize,
+    is_last: bool,
+}
+
+struct Incomplete {
+    from: NodeId,
+    number: u32,
+    parts: BTreeMap<usize, Vec<u8>>,
+}
+
+/// Sends and receives queries of up to 4 MiB. Create one per node, and share it between maps and
+/// your own queries, because it holds the rate limit.
+pub struct LargeQueries {
+    pub(crate) node: Handle,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) bytes_per_second: u32,
+    requests: Pacer,
+    responses: Pacer,
+    next_number: AtomicU32,
+    incomplete: Mutex<VecDeque<Incomplete>>,
+}
+
+impl LargeQueries {
+    /// Creates an instance that sends at most `bytes_per_second`, to all peers together.
+    pub fn new(node: &Handle, clock: impl Clock, bytes_per_second: u32) -> Arc<Self> {
+        // Responses have their own share, because a peer retransmits if they wait behind parts.
+        let for_responses = bytes_per_second / 5;
+        Arc::new(Self {
+            node: node.clone(),
+            bytes_per_second,
+            requests: Pacer::new(bytes_per_second - for_responses, clock.now()),
+            responses: Pacer::new(for_responses, clock.now()),
+            clock: Arc::new(clock),
+            next_number: AtomicU32::new(0),
+            incomplete: Mutex::default(),
+        })
+    }
+
+    /// Works like [`Handle::query`], but the receiver must call [`assemble`](Self::assemble).
+    /// `timeout` applies to each part, and the response is still limited to 1 KiB.
+    pub async fn query(
+        &self,
+        to: &NodeId,
+        name: &str,
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Result<Vec<u8>, QueryError> {
+        if payload.len() > PAYLOAD_BYTES_MAX {
+            return Err(QueryError::TooLong);
+        }
+        let number = self.next_number.fetch_add(1, Ordering::Relaxed);
+        let last = payload.len().saturating_sub(1) / PART_BYTES;
+        let paced_part = |index| async move {
+            let mut part = encode(&Header {
+                number,
+                index,
+                is_last: index == last,
+            });
+            part.extend(payload.chunks(PART_BYTES).nth(index).unwrap_or_default());
+            let bytes = OVERHEAD_BYTES + name.len() + part.len();
+            self.requests.wait(&*self.clock, bytes).await;
+            part
+        };
+        let send = |part: Vec<u8>| async move { self.node.query(to, name, &part, timeout).await };
+        // Only one part of each query waits for the rate limit, so concurrent queries take turns.
+        let parts = stream::iter(0..last).then(paced_part);
+        let mut responses = parts.map(send).buffer_unordered(WINDOW).boxed();
+        while let Some(response) = responses.next().await {
+            response?;
+        }
+        send(paced_part(last).await).await
+    }
+
+    /// Takes a part of a large query. If it is the last, returns the query with its whole payload.
+    /// This waits only while peers together send faster than the rate limit can acknowledge.
+    pub async fn assemble(&self, mut query: Query) -> Option<Query> {
+        self.responses.wait(&*self.clock, OVERHEAD_BYTES).await;
+        match self.add_part(query.from, &query.payload) {
+            Ok(Some(payload)) => {
+                query.payload = payload;
+                return Some(query);
+            }
+            Ok(None) => query.respond([]).expect("a short response"),
+            Err(error) => query.fail(1, error),
+        }
+        None
+    }
+
+    fn add_part(&self, from: NodeId, part: &[u8]) -> Result<Option<Vec<u8>>, String> {
+        let (header, data) = decode::<Header>(part).map_err(|error| error.to_string())?;
+        let Header { number, index, .. } = header;
+        let end = index.saturating_mul(PART_BYTES).saturating_add(data.len());
+        if data.len() > PART_BYTES || end > PAYLOAD_BYTES_MAX {
+            return Err("the part is out of bounds".into());
+        }
+
+        let mut all = self.incomplete.lock().expect("not poisoned");
+        let position = all
+            .iter()
+            .position(|q| (q.from, q.number) == (from, number));
+        let earlier = position.and_then(|position| all.remove(position));
+        let mut parts = earlier.map(|query| query.parts).unwrap_or_default();
+        parts.insert(index, data.to_vec());
+        if header.is_last {
+            if !parts.keys().copied().eq(0..=index) {
+                return Err("too many large queries at once; earlier parts were discarded".into());
+            }
+            return Ok(Some(parts.into_values().flatten().collect()));
+        }
+
+        all.push_back(Incomplete {
+            from,
+            number,
+            parts,
+        });
+        while all.len() > INCOMPLETE_MAX
+            || all
+                .iter()
+                .map(|q| q.parts.len() * PART_BYTES)
+                .sum::<usize>()
+                > INCOMPLETE_BYTES_MAX
+        {
+            all.pop_front();
+        }
+        Ok(None)
+    }
+}

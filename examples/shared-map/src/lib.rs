@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: CC0-1.0
+#![doc = include_str!("../README.md")]
+
+mod clock;
+mod error;
+mod large;
+mod map;
+mod pacer;
+mod protocol;
+mod pull;
+mod push;
+mod replica;
+mod store;
+mod warnings;
+mod wire;
+
+pub use clock::Clock;
+pub use error::Error;
+pub use large::{DEFAULT_BYTES_PER_SECOND, LargeQueries, PAYLOAD_BYTES_MAX};
+pub use map::Map;
+pub use replica::{ENTRY_BYTES_MAX, Settings};

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: CC0-1.0
+//! The application's handle to the map, and the map's task.
+
+use std::sync::Arc;
+
+use foca_runtime::Query;
+use foca_runtime::error::MetaError;
+use futures_util::{StreamExt, stream};
+use tokio::sync::{broadcast, mpsc, watch};
+
+use crate::error::Error;
+use crate::large::LargeQueries;
+use crate::protocol::Protocol;
+use crate::pull::{Status, keep_pulling};
+use crate::push::Outbox;
+use crate::replica::{Replica, Settings};
+use crate::store::Record;
+use crate::wire::{decode, encode, hash};
+
+/// Maximum number of queries that wait for the map's task, and that it handles at a time.
+const QUERIES_MAX: usize = 4_096;
+
+/// A cloneable handle to this member's replica of a map.
+#[derive(Clone)]
+pub struct Map {
+    protocol: Arc<Protocol>,
+    outbox: Arc<Outbox>,
+    inbox: mpsc::Sender<Query>,
+    status: watch::Receiver<Status>,
+}
+
+impl Map {
+    /// Creates an empty replica and sets the tag `map.NAME`. `name` can have up to 60 bytes.
+    ///
+    /// Spawn the returned task, which ends when the node stops.
+    pub fn start(
+        queries: &Arc<LargeQueries>,
+        name: &str,
+        settings: Settings,
+    ) -> Result<(Self, impl Future<Output = ()> + Send + use<>), MetaError> {
+        let replica = Replica::new(format!("map.{name}"), settings, Arc::clone(&queries.clock));
+        queries.node.set_tag(&replica.name, Status::Syncing.tag())?;
+        let (inbox, mut parts) = mpsc::channel(QUERIES_MAX);
+        let (start_push, mut peers) = mpsc::unbounded_channel();
+        let (set_status, status) = watch::channel(Status::Syncing);
+        let map = Self {
+            protocol: Arc::new(Protocol::new(replica, Arc::clone(queries))),
+            outbox: Arc::new(Outbox::new(start_push)),
+            inbox,
+            status,
+        };
+        let handle = map.clone();
+        let task = async move {
+            let responses = stream::poll_fn(|cx| parts.poll_recv(cx))
+                .for_each_concurrent(QUERIES_MAX, |part| map.protocol.respond(part));
+            let pushes = stream::poll_fn(|cx| peers.poll_recv(cx))
+                .for_each_concurrent(None, |peer| map.outbox.push(&map.protocol, peer));
+            tokio::select! {
+                biased;
+                () = keep_pulling(&map.protocol, &set_status) => {}
+                () = pushes => {}
+                () = responses => {}
+            }
+        };
+        Ok((handle, task))
+    }
+
+    /// Takes a query if it is for this map, and returns it otherwise. Pass every query of the node
+    /// through this, until the node has left.
+    pub fn handle(&self, query: Query) -> Option<Query> {
+        if query.name != self.protocol.replica.name {
+            return Some(query);
+        }
+        if let Err(error) = self.inbox.try_send(query) {
+            let text = "the map's task is not running, or is overloaded";
+            error.into_inner().fail(1, text);
+        }
+        None
+    }
+
+    /// Returns the value of a key.
+    pub fn get(&self, key: &str) -> Option<Vec<u8>> {
+        self.protocol.replica.store().get(key)?.value.clone()
+    }
+
+    /// Returns the keys that start with `prefix`, in order.
+    pub fn keys(&self, prefix: &str) -> Vec<String> {
+        let store = self.protocol.replica.store();
+        (store.ids.range(prefix.to_owned()..))
+            .take_while(|(key, _)| key.starts_with(prefix))
+            .filter(|(_, id)| store.records[id].value.is_some())
+            .map(|(key, _)| key.clone())
+            .collect()
+    }
+
+    /// Sets the value of a key, and starts to send it to all peers.
+    pub fn insert(&self, key: &str, value: impl Into<Vec<u8>>) -> Result<(), Error> {
+        self.write(key, Some(value.into()))
+    }
+
+    /// Removes a key, and starts to send the removal to all peers.
+    pub fn remove(&self, key: &str) -> Result<(), Error> {
+        self.write(key, None)
+    }
+
+    fn write(&self, key: &str, value: Option<Vec<u8>>) -> Result<(), Error> {
+        if self.inbox.is_closed() {
+            return Err(Error::Stopped);
+        }
+        let (id, replaced) = self.protocol.replica.write(key, value)?;
+        for peer in self.protocol.peers().into_keys() {
+            self.outbox.add(peer, id, replaced);
+        }
+        Ok(())
+    }
+
+    /// Subscribes to the keys that any member writes or removes, or that expire. A receiver that
+    /// falls behind by 4,096 gets `Lagged`, and should read the whole map again.
+    pub fn changes(&self) -> broadcast::Receiver<String> {
+        self.protocol.replica.store().changes.subscribe()
+    }
+
+    /// Waits until this member has the entries of its peers. While peers are active but fail its
+    /// requests, it keeps waiting and logs why.
+    ///
+    /// Fails with [`Error::Isolated`] if no seed responded, or all peers departed too early. The map
+    /// works regardless, and catches up when a peer appears.
+    pub async fn synced(&self) -> Result<(), Error> {
+        let mut status = self.status.clone();
+        match status.wait_for(|status| *status != Status::Syncing).await {
+            Ok(status) if *status == Status::Synced => Ok(()),
+            Ok(_) => Err(Error::Isolated),
+            Err(_) => Err(Error::Stopped),
+        }
+    }
+
+    /// Waits until every peer has the local writes, or has failed to take them. Call this with a
+    /// timeout, after the last write and before leaving.
+    pub async fn flush(&self) {
+        tokio::select! {
+            () = self.outbox.flush() => {}
+            () = self.inbox.closed() => {}
+        }
+    }
+
+    /// Encodes all entries and removals. A large map takes long, so call this on a blocking thread.
+    pub fn snapshot(&self) -> Vec<u8> {
+        // Encoding under the lock would block the map's other users.
+        let records: Vec<_> = self
+            .protocol
+            .replica
+            .store()
+            .records
+            .values()
+            .cloned()
+            .collect();
+        let mut snapshot = encode(&records.iter().map(Arc::as_ref).collect::<Vec<_>>());
+        snapshot.extend(hash(&snapshot).to_le_bytes());
+        snapshot
+    }
+
+    /// Merges a snapshot of any age. A damaged one changes nothing. Call this on a blocking thread,
+    /// before spawning the map's task, so that peers do not sync with a partial replica.
+    pub fn restore(&self, snapshot: &[u8]) -> Result<(), Error> {
+        let (records, checksum): (Vec<Record>, _) = decode(snapshot)?;
+        let content = &snapshot[..snapshot.len() - checksum.len()];
+        if checksum != hash(content).to_le_bytes() {
+            return Err(Error::Damaged);
+        }
+        self.protocol.replica.merge(records, "the snapshot")
+    }
+}

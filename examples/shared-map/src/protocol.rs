@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: CC0-1.0
+//! The map's requests: how a member sends them, and how it responds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use foca_runtime::{NodeId, Query, QueryError};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::large::LargeQueries;
+use crate::replica::Replica;
+use crate::store::{Id, Record, Store};
+use crate::wire::{decode, encode};
+
+/// Maximum number of ranges in a `Compare`.
+pub(crate) const RANGES_MAX: usize = 16;
+
+/// A `Merge` ends with the record that takes it beyond this size.
+const BATCH_BYTES: usize = 512 << 10;
+
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A `Fetch` gets its response only once the records have arrived.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A request. Each response is preceded by the responder's wall clock.
+#[derive(Deserialize, Serialize)]
+pub(crate) enum Request<R = Record> {
+    /// Delivers records.
+    Merge(Vec<R>),
+    /// Lists ranges with their digests. The response says for each whether it is worth fetching.
+    Compare(Vec<(Range<Id>, u64)>),
+    /// Requests a `Merge` with the records of a range, except those with these hashes. If they do
+    /// not fit into one, the response is the ID to continue from.
+    Fetch(Range<Id>, BTreeSet<u64>),
+}
+
+pub(crate) struct Protocol {
+    pub(crate) replica: Replica,
+    pub(crate) queries: Arc<LargeQueries>,
+    /// The peers whose `Fetch` is in progress. Each may have one, because a batch takes memory.
+    fetching: Mutex<BTreeSet<NodeId>>,
+}
+
+impl Protocol {
+    pub(crate) fn new(replica: Replica, queries: Arc<LargeQueries>) -> Self {
+        Self {
+            replica,
+            queries,
+            fetching: Mutex::default(),
+        }
+    }
+
+    /// Returns the active peers that have this map, with the value of their tag.
+    pub(crate) fn peers(&self) -> BTreeMap<NodeId, String> {
+        let view = self.queries.node.view();
+        view.iter()
+            .filter(|member| !member.is_me)
+            .filter_map(|peer| Some((peer.id, peer.tags().get(&self.replica.name)?.clone())))
+            .collect()
+    }
+
+    /// Returns the first records of `ids` that fit into a `Merge`, and the ID of the next one.
+    pub(crate) fn batch(
+        &self,
+        store: &Store,
+        ids: impl Iterator<Item = Id>,
+    ) -> (Vec<Arc<Record>>, Option<Id>) {
+        // On a slow link, a full batch would outlast the timeout of a `Fetch`.
+        let bytes_max = BATCH_BYTES.min(self.queries.bytes_per_second as usize / 2);
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        for (id, record) in ids.filter_map(|id| store.records.get_key_value(&id)) {
+            if bytes > bytes_max {
+                return (batch, Some(*id));
+            }
+            bytes += record.memory();
+            batch.push(Arc::clone(record));
+        }
+        (batch, None)
+    }
+
+    pub(crate) async fn send(&self, peer: NodeId, batch: &[Arc<Record>]) -> Result<(), QueryError> {
+        if batch.is_empty() {
+            return Ok(());
+        }
+        let records = batch.iter().map(Arc::as_ref).collect();
+        self.request(peer, Request::Merge(records)).await
+    }
+
+    /// Sends a request, and logs why if it fails.
+    pub(crate) async fn request<T: DeserializeOwned>(
+        &self,
+        peer: NodeId,
+        request: Request<&Record>,
+    ) -> Result<T, QueryError> {
+        let replica = &self.replica;
+        let is_fetch = matches!(request, Request::Fetch(..));
+        let timeout = if is_fetch { FETCH_TIMEOUT } else { TIMEOUT };
+        let (payload, sent_at) = (encode(&request), replica.time());
+        let query = self.queries.query(&peer, &replica.name, &payload, timeout);
+        let response = query.await.inspect_err(|error| match error {
+            // The node reports departures itself.
+            QueryError::Down | QueryError::Stopped => {}
+            QueryError::Unanswered => replica.warn(
+                "a peer has the map's tag but declines its queries",
+                format_args!("{peer} must pass every `queries()` stream through `Map::handle`"),
+            ),
+            _ => replica.warn("a request failed", format_args!("{peer}: {error}")),
+        })?;
+        let Ok(((peer_time, response), _)) = decode(&response) else {
+            replica.warn("a response is damaged", peer);
+            return Err(QueryError::NoAnswer);
+        };
+        let ahead = replica.excess_skew(replica.time(), peer_time);
+        if let Some(seconds) = ahead.or(replica.excess_skew(peer_time, sent_at)) {
+            let direction = if ahead.is_some() { "ahead" } else { "behind" };
+            let detail = format_args!("{peer} is {seconds} s {direction}");
+            replica.warn("clocks differ, so writes can lose or expire early", detail);
+        }
+        Ok(response)
+    }
+
+    /// Handles a part of a request.
+    pub(crate) async fn respond(&self, part: Query) {
+        let Some(query) = self.queries.assemble(part).await else {
+            return;
+        };
+        match self.response(query.from, &query.payload).await {
+            Ok(response) => query.respond(response).expect("a short response"),
+            Err(error) => query.fail(1, error.to_string()),
+        }
+    }
+
+    async fn response(&self, peer: NodeId, request: &[u8]) -> Result<Vec<u8>, Box<dyn Error>> {
+        let replica = &self.replica;
+        let (request, _) = decode(request)?;
+        match request {
+            Request::Merge(records) => {
+                replica.merge(records, peer)?;
+                Ok(encode(&(replica.time(), ())))
+            }
+            Request::Compare(ranges) => {
+                let store = replica.store();
+                let has_more = |(range, theirs): &(Range<Id>, u64)| {
+                    let ours = store.digest(range);
+                    ours != 0 && ours != *theirs
+                };
+                let response: Vec<_> = ranges.iter().take(RANGES_MAX).map(has_more).collect();
+                Ok(encode(&(replica.time(), response)))
+            }
+            Request::Fetch(range, known) => {
+                if !self.fetching.lock().expect("not poisoned").insert(peer) {
+                    return Err("an earlier fetch is still in progress".into());
+                }
+                let (batch, next) = {
+                    let store = replica.store();
+                    let missing = store.ids_in(&range).filter(|id| !known.contains(&id.1));
+                    self.batch(&store, missing)
+                };
+                let sent = self.send(peer, &batch).await;
+                self.fetching.lock().expect("not poisoned").remove(&peer);
+                sent?;
+                Ok(encode(&(replica.time(), next)))
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: CC0-1.0
+//! Reads, writes, expiry and notifications in a healthy cluster.
+
+use std::iter;
+
+use shared_map::{ENTRY_BYTES_MAX, Error};
+
+use crate::cluster::{Cluster, addr, secs, take_warnings};
+
+#[test]
+fn entries_outlive_their_writer() {
+    let mut cluster = Cluster::lan().with_members(3);
+    let (map, node) = cluster.at(0, |host| (host.map.clone(), host.node.clone()));
+    let largest = vec![7; ENTRY_BYTES_MAX - 3];
+    assert_eq!(map.insert("long", largest.clone()), Err(Error::TooLong));
+    for key in ["a/1", "a/2", "a/3", "b/1"] {
+        map.insert(key, largest.clone()).unwrap();
+    }
+    map.remove("a/2").unwrap();
+    let writer = map.clone();
+    let left = cluster.block_on(0, async move {
+        writer.flush().await;
+        node.leave_gracefully(secs(3)).await
+    });
+    assert_eq!(left, Ok(()));
+    assert_eq!(map.insert("late", ""), Err(Error::Stopped));
+    cluster.net.kill(&addr(0));
+
+    cluster.start(3);
+    assert_eq!(cluster.synced(3), Ok(()));
+    assert_eq!(cluster.map(3).keys("a/"), ["a/1", "a/3"]);
+    assert_eq!(cluster.map(3).get("b/1"), Some(largest));
+    assert_eq!(take_warnings(), "");
+}
+
+#[test]
+fn subscribers_learn_of_writes_removals_and_expiry() {
+    let mut cluster = Cluster::lan();
+    cluster.settings.retention = secs(60);
+    let mut cluster = cluster.with_members(3);
+    let mut changes = cluster.map(1).changes();
+    let mut changed = || iter::from_fn(|| changes.try_recv().ok()).collect::<Vec<_>>();
+    cluster.at(0, |host| host.map.insert("remote", "")).unwrap();
+    cluster.at(1, |host| host.map.insert("local", "")).unwrap();
+    cluster.net.run_for(secs(1));
+    assert_eq!(changed(), ["local", "remote"]);
+    cluster.at(2, |host| host.map.remove("remote")).unwrap();
+    cluster.net.run_for(secs(50));
+    assert_eq!(changed(), ["remote"]);
+    cluster.net.run_for(secs(15));
+    assert_eq!(changed(), ["local", "remote"]);
+    assert!(cluster.map(1).keys("").is_empty());
+}
+
+#[test]
+fn removed_entry_stays_away_after_a_partition_longer_than_the_retention() {
+    let mut cluster = Cluster::lan();
+    cluster.settings.retention = secs(60);
+    let mut cluster = cluster.with_members(3);
+    cluster.at(0, |host| host.map.insert("key", "")).unwrap();
+    cluster.net.run_for(secs(1));
+    let snapshot = cluster.map(0).snapshot();
+    cluster.split(1);
+    cluster.at(1, |host| host.map.remove("key")).unwrap();
+    cluster.net.run_for(secs(70));
+    cluster.net.heal();
+    cluster.at(2, |host| host.map.restore(&snapshot)).unwrap();
+    cluster.until(secs(1), |cluster| {
+        let mut hosts = cluster.net.machines();
+        hosts.all(|(_, host)| host.map.get("key").is_none())
+    });
+    cluster.net.run_for(secs(30));
+    assert!((0..3).all(|host| cluster.map(host).get("key").is_none()));
+}
+
+#[test]
+fn map_restores_its_tag() {
+    let mut cluster = Cluster::lan().with_members(3);
+    cluster
+        .at(0, |host| host.node.set_tags([("load", "1")]))
+        .unwrap();
+    cluster.net.run_for(secs(1));
+    cluster.write(1, 1);
+    cluster.until(secs(1) / 20, Cluster::is_complete);
+}
