@@ -17,11 +17,11 @@ const LIMIT: Duration = secs(600);
 fn median_and_worst(mut times: Vec<Duration>) -> String {
     times.sort();
     let [median, worst] = [times.len() / 2, times.len() - 1].map(|i| times[i].as_secs_f64());
-    let decimals = usize::from(worst < 10.0) + 2 * usize::from(worst < 0.1);
-    let decimals = if worst < 1.0 {
-        decimals.max(2)
-    } else {
-        decimals
+    let decimals = match median {
+        ..0.1 => 3,
+        ..1.0 => 2,
+        ..10.0 => 1,
+        _ => 0,
     };
     format!("{median:.decimals$} ({worst:.decimals$})")
 }

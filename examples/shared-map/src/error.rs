@@ -17,7 +17,7 @@ pub enum Error {
     #[error("the data has the unknown version {0}")]
     Version(u8),
     /// This member is the first, or is cut off from the others.
-    #[error("no peer could be reached, so the map may be incomplete")]
+    #[error("no peer with the map could be reached, so entries may be missing")]
     Isolated,
     /// The node has stopped, or the map's task was dropped.
     #[error("the map has stopped")]

@@ -10,7 +10,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 
 use crate::error::Error;
 use crate::large::LargeQueries;
-use crate::protocol::Protocol;
+use crate::protocol::{Protocol, SYNCING};
 use crate::pull::{Status, keep_pulling};
 use crate::push::Outbox;
 use crate::replica::{Replica, Settings};
@@ -39,10 +39,10 @@ impl Map {
         settings: Settings,
     ) -> Result<(Self, impl Future<Output = ()> + Send + use<>), MetaError> {
         let replica = Replica::new(format!("map.{name}"), settings, Arc::clone(&queries.clock));
-        queries.node.set_tag(&replica.name, Status::Syncing.tag())?;
+        queries.node.set_tag(&replica.name, SYNCING)?;
         let (inbox, mut parts) = mpsc::channel(QUERIES_MAX);
         let (start_push, mut peers) = mpsc::unbounded_channel();
-        let (set_status, status) = watch::channel(Status::Syncing);
+        let (set_status, status) = watch::channel(None);
         let map = Self {
             protocol: Arc::new(Protocol::new(replica, Arc::clone(queries))),
             outbox: Arc::new(Outbox::new(start_push)),
@@ -123,15 +123,12 @@ impl Map {
     /// Waits until this member has the entries of its peers. While peers are active but fail its
     /// requests, it keeps waiting and logs why.
     ///
-    /// Fails with [`Error::Isolated`] if no seed responded, or all peers departed too early. The map
+    /// Fails with [`Error::Isolated`] if the node has seeds but finds no peer with this map. The map
     /// works regardless, and catches up when a peer appears.
     pub async fn synced(&self) -> Result<(), Error> {
         let mut status = self.status.clone();
-        match status.wait_for(|status| *status != Status::Syncing).await {
-            Ok(status) if *status == Status::Synced => Ok(()),
-            Ok(_) => Err(Error::Isolated),
-            Err(_) => Err(Error::Stopped),
-        }
+        let result = status.wait_for(Option::is_some).await;
+        result.ok().and_then(|it| *it).ok_or(Error::Stopped)?
     }
 
     /// Waits until every peer has the local writes, or has failed to take them. Call this with a

@@ -16,6 +16,10 @@ use crate::replica::Replica;
 use crate::store::{Id, Record, Store};
 use crate::wire::{decode, encode};
 
+/// The values of the map's tag.
+pub(crate) const SYNCING: &str = "syncing";
+pub(crate) const SYNCED: &str = "synced";
+
 /// Maximum number of ranges in a `Compare`.
 pub(crate) const RANGES_MAX: usize = 16;
 

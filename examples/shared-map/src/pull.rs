@@ -4,33 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use foca_runtime::{NodeId, QueryError};
+use foca_runtime::{Handle, NodeId, QueryError, SeedStatus};
 use tokio::sync::watch;
 
-use crate::protocol::{Protocol, RANGES_MAX, Request};
+use crate::error::Error;
+use crate::protocol::{Protocol, RANGES_MAX, Request, SYNCED, SYNCING};
 use crate::store::{END, Id};
 use crate::wire::{encode, hash};
 
 /// A range that differs is split until it has at most this many local records.
 const KNOWN_MAX: usize = 64;
 
-/// How far a member has caught up. Its tag tells peers.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Status {
-    Syncing,
-    Isolated,
-    Synced,
-}
-
-impl Status {
-    pub(crate) fn tag(self) -> &'static str {
-        match self {
-            Self::Syncing => "syncing",
-            Self::Isolated => "isolated",
-            Self::Synced => "synced",
-        }
-    }
-}
+/// The result of [`Map::synced`](crate::Map::synced), once it has one.
+pub(crate) type Status = Option<Result<(), Error>>;
 
 /// Pulls from each peer that appears, and from a random one in each period, until the node stops.
 pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Status>) {
@@ -42,7 +28,7 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
     let mut period = protocol.queries.clock.sleep(replica.settings.period);
     // Whether the latest pull from each active peer succeeded.
     let mut results = BTreeMap::new();
-    let (mut has_synced_source, mut has_failed) = (false, false);
+    let mut is_synced = false;
     for turn in 0_u64.. {
         let salt = (node.identity(), turn);
         let random = |peer: &NodeId| hash(&encode(&(salt, peer)));
@@ -52,29 +38,20 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
         if let Some(peer) = due.copied().min_by_key(random) {
             let is_ok = pull(protocol, peer).await.is_ok();
             results.insert(peer, is_ok);
-            has_synced_source |= is_ok && peers[&peer] == Status::Synced.tag();
-            has_failed |= !is_ok;
+            is_synced |= is_ok && peers[&peer] == SYNCED;
             continue;
         }
 
         // A peer that is not synced may be as empty as we are, so it counts only with all others.
-        let is_cut_off = peers.is_empty() && (has_failed || !node.unreachable_seeds().is_empty());
-        let current = if has_synced_source || *status.borrow() == Status::Synced {
-            Status::Synced
-        } else if is_cut_off {
-            Status::Isolated
-        } else if results.values().all(|is_ok| *is_ok) {
-            Status::Synced
-        } else {
-            Status::Syncing
-        };
+        let is_isolated = peers.is_empty() && expects_peers(node);
+        is_synced |= !is_isolated && results.values().all(|is_ok| *is_ok);
         // This also restores the tag after the application has replaced all tags.
-        if let Err(error) = node.set_tag(&replica.name, current.tag())
-            && node.readiness().is_ready()
-        {
-            replica.warn("cannot set the map's tag", error);
+        let _ = node.set_tag(&replica.name, if is_synced { SYNCED } else { SYNCING });
+        if is_synced {
+            status.send_replace(Some(Ok(())));
+        } else if is_isolated {
+            status.send_replace(Some(Err(Error::Isolated)));
         }
-        status.send_replace(current);
 
         tokio::select! {
             biased;
@@ -91,6 +68,12 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
             }
         }
     }
+}
+
+/// Returns whether the node has saved members, or seeds other than itself.
+fn expects_peers(node: &Handle) -> bool {
+    let mut seeds = node.seeds().into_iter();
+    seeds.any(|(_, status)| status != SeedStatus::Local) || !node.unreachable_seeds().is_empty()
 }
 
 /// Fetches the records that only `peer` has.

@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use crate::clock::Clock;
 use crate::error::Error;
@@ -43,6 +43,8 @@ pub(crate) struct Replica {
     pub(crate) name: String,
     pub(crate) settings: Settings,
     clock: Arc<dyn Clock>,
+    /// The previous reading of both clocks.
+    read_at: Mutex<Option<(Instant, u64)>>,
     store: Mutex<Store>,
     warnings: Warnings,
 }
@@ -53,15 +55,28 @@ impl Replica {
             name,
             settings,
             clock,
+            read_at: Mutex::new(None),
             store: Mutex::new(Store::new()),
             warnings: Warnings::default(),
         }
     }
 
-    /// Returns the wall clock in milliseconds since the Unix epoch.
+    /// Returns the wall clock in milliseconds since the Unix epoch, and warns if it has jumped.
     pub(crate) fn time(&self) -> u64 {
+        let mut read_at = self.read_at.lock().expect("not poisoned");
         let since_epoch = self.clock.wall().duration_since(UNIX_EPOCH);
-        since_epoch.unwrap_or_default().as_millis() as u64
+        let (now, time) = (
+            self.clock.now(),
+            since_epoch.unwrap_or_default().as_millis() as u64,
+        );
+        if let Some((then, time_then)) = read_at.replace((now, time)) {
+            let expected = time_then + (now - then).as_millis() as u64;
+            if let Some(seconds) = self.excess_skew(time.min(expected), time.max(expected)) {
+                let detail = format_args!("{seconds} s, so entries can expire early or return");
+                self.warn("the wall clock has jumped", detail);
+            }
+        }
+        time
     }
 
     /// Locks the store, and drops the records that have expired.
@@ -86,20 +101,24 @@ impl Replica {
             return Err(Error::TooLong);
         }
         let id = store.merge(record, self.settings.bytes_max)?;
+        // Only a record with the greatest possible time cannot be replaced.
         Ok((id.ok_or(Error::Damaged)?, old_id))
     }
 
     /// Applies records from a peer or a snapshot, as far as they fit.
     pub(crate) fn merge(&self, records: Vec<Record>, source: impl Display) -> Result<(), Error> {
-        // `u64::MAX` is no valid time, because no write could follow it.
-        let is_valid = |record: &Record| record.len() <= ENTRY_BYTES_MAX && record.time < u64::MAX;
-        if !records.iter().all(is_valid) {
-            return Err(Error::Damaged);
+        if records.iter().any(|record| record.len() > ENTRY_BYTES_MAX) {
+            return Err(Error::TooLong);
         }
-        let latest = records.iter().map(|record| record.time).max();
-        if let Some(seconds) = self.excess_skew(self.time(), latest.unwrap_or(0)) {
-            let detail = format_args!("{source} has one that is {seconds} s ahead of our clock");
-            self.warn("a write is from the future", detail);
+        if let Some(latest) = records.iter().map(|record| record.time).max() {
+            let horizon = self.store().horizon;
+            if let Some(seconds) = self.excess_skew(self.time(), latest) {
+                let detail = format_args!("{source} has one that is {seconds} s ahead");
+                self.warn("a write is from the future", detail);
+            } else if self.excess_skew(latest, horizon).is_some() {
+                let detail = format_args!("{source} is too old, or a clock is wrong");
+                self.warn("writes have expired on arrival", detail);
+            }
         }
 
         let bytes_max = self.settings.bytes_max;

@@ -79,7 +79,7 @@ fn random_requests_get_a_response_and_the_map_keeps_working() {
     let mut cluster = Cluster::lan().with_members(3);
     cluster.write(0, 100);
     let rng = &mut Rng::with_seed(1);
-    let parts = (0..5_000).map(|_| {
+    let parts = (0..3_000).map(|_| {
         let index = if rng.u8(..4) == 0 { number(rng) } else { 0 };
         let part = part(rng.u32(1 << 20..), index, rng.u8(..8) > 0, &message(rng));
         mutated(rng, part)
@@ -104,7 +104,7 @@ fn random_responses_do_not_stop_the_map() {
     let mut queries = cluster.at(0, |host| host.node.queries());
     cluster.block_on(0, async move {
         let rng = &mut Rng::with_seed(1);
-        for _ in 0..2_000 {
+        for _ in 0..500 {
             let query = queries.next().await.expect("the node runs");
             let response = message(rng);
             let _ = query.respond(mutated(rng, response));

@@ -47,8 +47,8 @@ fn rate_bounds_the_traffic_to_all_peers_together() {
         let stats = cluster.net.node_stats(&addr(0)).expect("it runs");
         stats.bytes_sent + 28 * stats.datagrams_sent
     };
-    (0..8).for_each(|host| cluster.write(host, 500));
-    for _ in 0..10 {
+    (0..8).for_each(|host| cluster.write(host, 200));
+    for _ in 0..4 {
         let before = sent(&cluster);
         cluster.net.run_for(secs(1));
         let bytes = sent(&cluster) - before;

@@ -26,6 +26,10 @@ pub fn addr(host: usize) -> SocketAddr {
     ([10, 0, 0, host as u8 + 1], 7946).into()
 }
 
+fn key(number: usize) -> String {
+    format!("entry-of-the-size-of-a-uuid-{number:08}")
+}
+
 /// Returns a link with a round trip of about 2.5 ms more than `round_trip_millis`.
 pub fn link(loss_percent: u32, round_trip_millis: u64) -> Link {
     let (lan, delay) = (
@@ -169,17 +173,22 @@ impl Cluster {
         self.written += count;
         self.at(host, |process| {
             for number in numbers {
-                let key = format!("{number:036}");
-                process.map.insert(&key, [1; 300]).expect("there is room");
+                process
+                    .map
+                    .insert(&key(number), [1; 300])
+                    .expect("there is room");
             }
         });
     }
 
     /// Returns whether every member has all entries from [`Self::write`].
     pub fn is_complete(&self) -> bool {
-        let has = |map: &Map, number| map.get(&format!("{number:036}")).is_some();
-        let has_all = |map| (0..self.written).rev().all(|number| has(map, number));
-        self.net.machines().all(|(_, host)| has_all(&host.map))
+        let mut keys = (0..self.written).rev().map(key);
+        keys.all(|key| {
+            self.net
+                .machines()
+                .all(|(_, host)| host.map.get(&key).is_some())
+        })
     }
 
     /// Runs until `is_done`, and returns how long that took, to within 2 %. Panics after `limit`.

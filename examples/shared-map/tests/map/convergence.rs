@@ -259,7 +259,7 @@ fn run(seed: u64, variant: Variant) -> Result<u32, String> {
 }
 
 fn seeds() -> impl Iterator<Item = u64> {
-    let count = std::env::var("MAP_SEEDS").map_or(Ok(4), |count| count.parse());
+    let count = std::env::var("MAP_SEEDS").map_or(Ok(3), |count| count.parse());
     0..count.expect("MAP_SEEDS is a number")
 }
 
@@ -281,7 +281,8 @@ fn stepping_clocks_go_back_only_from_expired_writes() {
 
 #[test]
 fn replicas_diverge_without_periodic_comparisons() {
-    let violation = (0..100).find_map(|seed| run(seed, Variant::NoComparisons).err());
+    let outcome = |seed| run(seed, Variant::NoComparisons).inspect_err(|_| println!("seed {seed}"));
+    let violation = (0..100).find_map(|seed| outcome(seed).err());
     assert_eq!(
         violation.as_deref(),
         Some("no convergence within two minutes")

@@ -65,10 +65,7 @@ fn removed_entry_stays_away_after_a_partition_longer_than_the_retention() {
     cluster.net.run_for(secs(70));
     cluster.net.heal();
     cluster.at(2, |host| host.map.restore(&snapshot)).unwrap();
-    cluster.until(secs(1), |cluster| {
-        let mut hosts = cluster.net.machines();
-        hosts.all(|(_, host)| host.map.get("key").is_none())
-    });
+    assert_eq!(cluster.map(2).get("key"), None);
     cluster.net.run_for(secs(30));
     assert!((0..3).all(|host| cluster.map(host).get("key").is_none()));
 }

@@ -5,16 +5,15 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Wake, Waker};
 use std::time::{self, Duration, SystemTime, UNIX_EPOCH};
 
 use foca_runtime::Handle;
 use foca_runtime::io::Instant;
 use foca_sim::Machine;
 use foca_sim::levels::DriverMachine;
+use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
-use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt, StreamExt};
 use shared_map::{Clock, LargeQueries, Map, Settings};
 use tokio::sync::oneshot;
 
@@ -80,7 +79,7 @@ pub struct Host {
     pub map: Map,
     pub clock: VirtualClock,
     driver: DriverMachine,
-    tasks: FuturesUnordered<LocalBoxFuture<'static, ()>>,
+    tasks: Vec<LocalBoxFuture<'static, ()>>,
     woken: Arc<Woken>,
 }
 
@@ -104,7 +103,7 @@ impl Host {
             map: map.clone(),
             clock,
             driver,
-            tasks: FuturesUnordered::new(),
+            tasks: Vec::new(),
             woken: Arc::new(Woken(true.into())),
         };
         host.spawn(task);
@@ -123,8 +122,9 @@ impl Host {
         host
     }
 
+    /// Adds a task. Later ones are polled first, so a second stream of queries gets them all.
     pub fn spawn(&mut self, task: impl Future<Output = ()> + 'static) {
-        self.tasks.push(task.boxed_local());
+        self.tasks.insert(0, task.boxed_local());
         self.woken.0.store(true, Ordering::Relaxed);
     }
 
@@ -173,7 +173,8 @@ impl Machine for Host {
             }
             let waker = Waker::from(Arc::clone(&self.woken));
             let mut cx = Context::from_waker(&waker);
-            while self.tasks.poll_next_unpin(&mut cx) == Poll::Ready(Some(())) {}
+            self.tasks
+                .retain_mut(|task| task.poll_unpin(&mut cx).is_pending());
         }
     }
 

@@ -8,7 +8,8 @@ use crate::cluster::{Cluster, addr, secs, take_warnings};
 
 fn filled() -> Cluster {
     let mut cluster = Cluster::lan().with_members(5);
-    cluster.write(0, 3_000);
+    // This takes two batches.
+    cluster.write(0, 1_000);
     cluster.until(secs(5), Cluster::is_complete);
     cluster
 }

@@ -149,6 +149,6 @@ fn member_that_is_no_seed_exits_if_no_seed_responds() {
     let seed = silent.local_addr().unwrap().to_string();
     assert_fails(
         command(&[&seed], &new_path("alone")),
-        "no peer could be reached",
+        "no peer with the map",
     );
 }

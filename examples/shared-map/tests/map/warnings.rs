@@ -28,7 +28,7 @@ fn second_query_stream_is_reported_once_a_minute() {
     });
     cluster.net.run_for(secs(1));
     for _ in 0..100 {
-        cluster.write(1, 50);
+        cluster.write(1, 1);
         cluster.net.run_for(secs(1));
     }
     let log = take_warnings();
@@ -43,7 +43,7 @@ fn write_that_expires_at_once_is_reported_by_its_writer() {
     cluster.write(0, 1);
     cluster.net.run_for(secs(1) / 20);
     assert!(cluster.map(1).keys("").is_empty());
-    assert_warned(&["clocks differ", "s ahead"]);
+    assert_warned(&["clocks differ", "s ahead", "expired on arrival: 10.0.0.1"]);
 }
 
 #[test]
@@ -68,6 +68,14 @@ fn fast_clock_is_reported_and_its_replica_refills_after_the_correction() {
     assert_warned(&["clocks differ", "s behind"]);
     cluster.at(0, |host| host.clock.step(-2 * HOUR));
     cluster.until(secs(10), Cluster::is_complete);
+}
+
+#[test]
+fn jump_of_all_clocks_is_reported() {
+    let mut cluster = with_retention_of_an_hour();
+    (0..3).for_each(|host| cluster.at(host, |host| host.clock.step(2 * HOUR)));
+    cluster.net.run_for(secs(5));
+    assert_warned(&["the wall clock has jumped: 7200 s"]);
 }
 
 #[test]

@@ -32,6 +32,7 @@ impl Routes {
 
     pub(crate) async fn serve(self, listener: TcpListener) -> crate::Result<()> {
         let mut limits = Limits::default();
+        limits.connections_max = 256;
         limits.body_bytes_max = ENTRY_BYTES_MAX;
         foca_http::serve(listener, self, limits, Rejections::default()).await;
         Ok(())
