@@ -2,13 +2,14 @@
 //! Prints the README's tables, which are in virtual time.
 
 #[path = "../tests/map/cluster.rs"]
+#[expect(dead_code, reason = "the tests use more")]
 mod cluster;
 #[path = "../tests/map/host.rs"]
-#[expect(dead_code, reason = "only the tests move clocks")]
+#[expect(dead_code, reason = "the tests use more")]
 mod host;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cluster::{Cluster, link, secs};
 
@@ -34,13 +35,12 @@ fn bytes_sent(cluster: &Cluster) -> u64 {
 fn print_row(members: usize, entries: usize, loss_percent: u32, round_trip_millis: u64) {
     let mut cluster = Cluster::new(1, link(loss_percent, round_trip_millis)).with_members(members);
     cluster.write(0, entries);
-    cluster.until(LIMIT, Cluster::is_complete);
+    let burst = cluster.until(LIMIT, Cluster::is_complete).as_secs_f64();
     cluster.net.run_for(secs(120));
 
-    let (before, start) = (bytes_sent(&cluster), Instant::now());
+    let before = bytes_sent(&cluster);
     cluster.net.run_for(secs(120));
     let idle = (bytes_sent(&cluster) - before) / 120 / members as u64;
-    let idle_cpu = start.elapsed() / 2 / members as u32;
 
     let writes = (0..15).map(|turn| {
         cluster.write(turn % 5, 1);
@@ -79,14 +79,13 @@ fn print_row(members: usize, entries: usize, loss_percent: u32, round_trip_milli
 
     println!(
         "| {members} | {entries} | {loss_percent} % loss, {round_trip_millis} ms | {writes} \
-         | {newcomers} | {heals} | {queries} | {idle} | {idle_cpu:.1?} |"
+         | {burst:.1} | {newcomers} | {heals} | {queries} | {idle} |"
     );
 }
 
 fn main() {
     println!(
-        "| members | entries | network | write, s | newcomer, s | heal, s | query, s | idle, B/s \
-         | real time per idle minute |"
+        "| members | entries | network | write | burst | newcomer | heal | query | idle B/s |"
     );
     print_row(5, 10_000, 0, 0);
     print_row(50, 10_000, 0, 0);

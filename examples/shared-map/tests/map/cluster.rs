@@ -74,7 +74,9 @@ pub struct Cluster {
     /// How often a member has declared a peer down.
     pub downs: Rc<Cell<u32>>,
     /// How many entries [`Self::write`] has added.
-    pub written: usize,
+    written: usize,
+    /// How many of them were found everywhere since the latest start, and need no further check.
+    found: Cell<usize>,
 }
 
 impl Cluster {
@@ -95,6 +97,7 @@ impl Cluster {
             rate: DEFAULT_BYTES_PER_SECOND,
             downs: Rc::default(),
             written: 0,
+            found: Cell::new(0),
         }
     }
 
@@ -131,6 +134,7 @@ impl Cluster {
                 downs.set(downs.get() + update.changes.iter().filter(is_down).count() as u32);
             }
         });
+        self.found.set(0);
         self.net.insert(addr(host), process);
     }
 
@@ -183,12 +187,14 @@ impl Cluster {
 
     /// Returns whether every member has all entries from [`Self::write`].
     pub fn is_complete(&self) -> bool {
-        let mut keys = (0..self.written).rev().map(key);
-        keys.all(|key| {
+        let has = |key: String| {
             self.net
                 .machines()
-                .all(|(_, host)| host.map.get(&key).is_some())
-        })
+                .all(|(_, it)| it.map.get(&key).is_some())
+        };
+        let missing = (self.found.get()..self.written).find(|number| !has(key(*number)));
+        self.found.set(missing.unwrap_or(self.written));
+        missing.is_none()
     }
 
     /// Runs until `is_done`, and returns how long that took, to within 2 %. Panics after `limit`.
