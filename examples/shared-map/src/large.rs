@@ -5,6 +5,7 @@
 //! all others are acknowledged, and gets the application's response.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::pin::pin;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -31,6 +32,10 @@ const OVERHEAD_BYTES: usize = 160;
 
 /// Parts in flight. A member handles 32 queries of a peer at a time, and others need some.
 const WINDOW: usize = 16;
+
+/// The intervals at which foca retransmits a query.
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
 /// Limits on incomplete payloads. Beyond them, the one that has been idle longest is discarded.
 const INCOMPLETE_MAX: usize = 1_024;
@@ -98,11 +103,10 @@ impl LargeQueries {
                 is_last: index == last,
             });
             part.extend(payload.chunks(PART_BYTES).nth(index).unwrap_or_default());
-            let bytes = OVERHEAD_BYTES + name.len() + part.len();
-            self.requests.wait(&*self.clock, bytes).await;
+            self.requests.wait(&*self.clock, cost(name, &part)).await;
             part
         };
-        let send = |part: Vec<u8>| async move { self.node.query(to, name, &part, timeout).await };
+        let send = |part| self.send(to, name, part, timeout);
         // Only one part of each query waits for the rate limit, so concurrent queries take turns.
         let parts = stream::iter(0..last).then(paced_part);
         let mut responses = parts.map(send).buffer_unordered(WINDOW).boxed();
@@ -110,6 +114,27 @@ impl LargeQueries {
             response?;
         }
         send(paced_part(last).await).await
+    }
+
+    /// Sends a part. foca's retransmissions count towards the rate, or they would keep a congested
+    /// link full.
+    async fn send(
+        &self,
+        to: &NodeId,
+        name: &str,
+        part: Vec<u8>,
+        timeout: Duration,
+    ) -> Result<Vec<u8>, QueryError> {
+        let mut response = pin!(self.node.query(to, name, &part, timeout));
+        let mut backoff = BACKOFF_MIN;
+        loop {
+            tokio::select! {
+                biased;
+                response = &mut response => return response,
+                () = self.clock.sleep(backoff) => self.requests.reserve(&*self.clock, cost(name, &part)),
+            };
+            backoff = BACKOFF_MAX.min(backoff * 2);
+        }
     }
 
     /// Takes a part of a large query. If it is the last, returns the query with its whole payload.
@@ -165,4 +190,8 @@ impl LargeQueries {
         }
         Ok(None)
     }
+}
+
+fn cost(name: &str, part: &[u8]) -> usize {
+    OVERHEAD_BYTES + name.len() + part.len()
 }

@@ -10,9 +10,9 @@ use tokio::sync::{broadcast, mpsc, watch};
 
 use crate::error::Error;
 use crate::large::LargeQueries;
+use crate::outbox::Outbox;
 use crate::protocol::{Protocol, SYNCING};
 use crate::pull::{Status, keep_pulling};
-use crate::push::Outbox;
 use crate::replica::{Replica, Settings};
 use crate::store::Record;
 use crate::wire::{decode, encode, hash};
@@ -24,7 +24,6 @@ const QUERIES_MAX: usize = 4_096;
 #[derive(Clone)]
 pub struct Map {
     protocol: Arc<Protocol>,
-    outbox: Arc<Outbox>,
     inbox: mpsc::Sender<Query>,
     status: watch::Receiver<Status>,
 }
@@ -43,9 +42,9 @@ impl Map {
         let (inbox, mut parts) = mpsc::channel(QUERIES_MAX);
         let (start_push, mut peers) = mpsc::unbounded_channel();
         let (set_status, status) = watch::channel(None);
+        let outbox = Outbox::new(start_push);
         let map = Self {
-            protocol: Arc::new(Protocol::new(replica, Arc::clone(queries))),
-            outbox: Arc::new(Outbox::new(start_push)),
+            protocol: Arc::new(Protocol::new(replica, outbox, Arc::clone(queries))),
             inbox,
             status,
         };
@@ -54,7 +53,7 @@ impl Map {
             let responses = stream::poll_fn(|cx| parts.poll_recv(cx))
                 .for_each_concurrent(QUERIES_MAX, |part| map.protocol.respond(part));
             let pushes = stream::poll_fn(|cx| peers.poll_recv(cx))
-                .for_each_concurrent(None, |peer| map.outbox.push(&map.protocol, peer));
+                .for_each_concurrent(None, |peer| map.protocol.push(peer));
             tokio::select! {
                 biased;
                 () = keep_pulling(&map.protocol, &set_status) => {}
@@ -109,7 +108,7 @@ impl Map {
         }
         let (id, replaced) = self.protocol.replica.write(key, value)?;
         for peer in self.protocol.peers().into_keys() {
-            self.outbox.add(peer, id, replaced);
+            self.protocol.outbox.add(peer, id, replaced);
         }
         Ok(())
     }
@@ -135,7 +134,7 @@ impl Map {
     /// timeout, after the last write and before leaving.
     pub async fn flush(&self) {
         tokio::select! {
-            () = self.outbox.flush() => {}
+            () = self.protocol.outbox.flush() => {}
             () = self.inbox.closed() => {}
         }
     }

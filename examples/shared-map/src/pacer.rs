@@ -23,15 +23,18 @@ impl Pacer {
         }
     }
 
+    /// Counts `bytes`, and returns how long the earlier ones still take.
+    pub(crate) fn reserve(&self, clock: &dyn Clock, bytes: usize) -> Duration {
+        let mut paid_at = self.paid_at.lock().expect("not poisoned");
+        let now = clock.now();
+        let backlog = paid_at.saturating_duration_since(now);
+        *paid_at = now + backlog + Duration::from_secs(bytes as u64) / self.bytes_per_second;
+        backlog
+    }
+
     /// Waits until `bytes` may be sent. Callers proceed in the order of their calls.
     pub(crate) async fn wait(&self, clock: &dyn Clock, bytes: usize) {
-        let now = clock.now();
-        let backlog = {
-            let mut paid_at = self.paid_at.lock().expect("not poisoned");
-            let backlog = paid_at.saturating_duration_since(now);
-            *paid_at = now + backlog + Duration::from_secs(bytes as u64) / self.bytes_per_second;
-            backlog
-        };
+        let backlog = self.reserve(clock, bytes);
         if backlog > BURST {
             clock.sleep(backlog - BURST).await;
         }

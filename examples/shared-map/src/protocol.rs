@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
+use std::iter;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,6 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::large::LargeQueries;
+use crate::outbox::Outbox;
 use crate::replica::Replica;
 use crate::store::{Id, Record, Store};
 use crate::wire::{decode, encode};
@@ -31,6 +33,8 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// A `Fetch` gets its response only once the records have arrived.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
 
+type Batch = BTreeMap<Id, Arc<Record>>;
+
 /// A request. Each response is preceded by the responder's wall clock.
 #[derive(Deserialize, Serialize)]
 pub(crate) enum Request<R = Record> {
@@ -39,21 +43,23 @@ pub(crate) enum Request<R = Record> {
     /// Lists ranges with their digests. The response says for each whether it is worth fetching.
     Compare(Vec<(Range<Id>, u64)>),
     /// Requests a `Merge` with the records of a range, except those with these hashes. If they do
-    /// not fit into one, the response is the ID to continue from.
+    /// not fit into one, the response is the end of the range that remains.
     Fetch(Range<Id>, BTreeSet<u64>),
 }
 
 pub(crate) struct Protocol {
     pub(crate) replica: Replica,
+    pub(crate) outbox: Outbox,
     pub(crate) queries: Arc<LargeQueries>,
     /// The peers whose `Fetch` is in progress. Each may have one, because a batch takes memory.
     fetching: Mutex<BTreeSet<NodeId>>,
 }
 
 impl Protocol {
-    pub(crate) fn new(replica: Replica, queries: Arc<LargeQueries>) -> Self {
+    pub(crate) fn new(replica: Replica, outbox: Outbox, queries: Arc<LargeQueries>) -> Self {
         Self {
             replica,
+            outbox,
             queries,
             fetching: Mutex::default(),
         }
@@ -68,30 +74,39 @@ impl Protocol {
             .collect()
     }
 
-    /// Returns the first records of `ids` that fit into a `Merge`, and the ID of the next one.
-    pub(crate) fn batch(
-        &self,
-        store: &Store,
-        ids: impl Iterator<Item = Id>,
-    ) -> (Vec<Arc<Record>>, Option<Id>) {
-        // On a slow link, a full batch would outlast the timeout of a `Fetch`.
-        let bytes_max = BATCH_BYTES.min(self.queries.bytes_per_second as usize / 2);
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        for (id, record) in ids.filter_map(|id| store.records.get_key_value(&id)) {
-            if bytes > bytes_max {
-                return (batch, Some(*id));
+    /// Sends a peer its queued writes, oldest first. After a failure, it has to pull the rest.
+    pub(crate) async fn push(&self, peer: NodeId) {
+        while !self.outbox.finish(peer) {
+            let mut batch = Batch::new();
+            self.outbox.update(peer, |ids| {
+                batch = self.batch(&self.replica.store(), iter::from_fn(|| ids.pop_first()));
+            });
+            if self.send(peer, &batch).await.is_err() {
+                self.outbox.update(peer, BTreeSet::clear);
             }
-            bytes += record.memory();
-            batch.push(Arc::clone(record));
         }
-        (batch, None)
     }
 
-    pub(crate) async fn send(&self, peer: NodeId, batch: &[Arc<Record>]) -> Result<(), QueryError> {
+    /// Takes as many of `ids` as fit into a `Merge`, and returns their records.
+    fn batch(&self, store: &Store, ids: impl Iterator<Item = Id>) -> Batch {
+        // On a slow link, a full batch would outlast the timeout of a `Fetch`.
+        let bytes_max = BATCH_BYTES.min(self.queries.bytes_per_second as usize / 2);
+        let (mut batch, mut bytes) = (Batch::new(), 0);
+        for (id, record) in ids.filter_map(|id| store.records.get_key_value(&id)) {
+            batch.insert(*id, Arc::clone(record));
+            bytes += record.memory();
+            if bytes > bytes_max {
+                break;
+            }
+        }
+        batch
+    }
+
+    async fn send(&self, peer: NodeId, batch: &Batch) -> Result<(), QueryError> {
         if batch.is_empty() {
             return Ok(());
         }
-        let records = batch.iter().map(Arc::as_ref).collect();
+        let records = batch.values().map(Arc::as_ref).collect();
         self.request(peer, Request::Merge(records)).await
     }
 
@@ -160,15 +175,21 @@ impl Protocol {
                 if !self.fetching.lock().expect("not poisoned").insert(peer) {
                     return Err("an earlier fetch is still in progress".into());
                 }
-                let (batch, next) = {
+                let (batch, has_more) = {
                     let store = replica.store();
-                    let missing = store.ids_in(&range).filter(|id| !known.contains(&id.1));
-                    self.batch(&store, missing)
+                    // Newest first, so that a concurrent push does not send the same records.
+                    let ids = store.ids_in(&range).rev();
+                    let mut missing = ids.filter(|id| !known.contains(&id.1));
+                    (self.batch(&store, &mut missing), missing.next().is_some())
                 };
                 let sent = self.send(peer, &batch).await;
                 self.fetching.lock().expect("not poisoned").remove(&peer);
                 sent?;
-                Ok(encode(&(replica.time(), next)))
+                let dequeue =
+                    |ids: &mut BTreeSet<Id>| batch.keys().for_each(|id| _ = ids.remove(id));
+                self.outbox.update(peer, dequeue);
+                let rest_end = batch.keys().next().filter(|_| has_more);
+                Ok(encode(&(replica.time(), rest_end)))
             }
         }
     }

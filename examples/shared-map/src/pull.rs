@@ -92,8 +92,8 @@ async fn pull(protocol: &Protocol, peer: NodeId) -> Result<(), QueryError> {
             differing.extend(compare(protocol, peer, parts).await?);
         } else {
             let fetch = Request::Fetch(range.clone(), known);
-            let next: Option<Id> = protocol.request(peer, fetch).await?;
-            differing.extend(next.map(|next| next..range.end));
+            let rest_end: Option<Id> = protocol.request(peer, fetch).await?;
+            differing.extend(rest_end.map(|end| range.start..end));
         }
     }
     Ok(())
@@ -108,8 +108,6 @@ async fn compare(
     let with_digest = |range: &Range<Id>| (range.clone(), protocol.replica.store().digest(range));
     let request = Request::Compare(ranges.iter().map(with_digest).collect());
     let has_more: Vec<bool> = protocol.request(peer, request).await?;
-    let pairs = ranges.into_iter().zip(has_more);
-    Ok(pairs
-        .filter_map(|(range, has_more)| has_more.then_some(range))
-        .collect())
+    let differing = ranges.into_iter().zip(has_more).filter(|(_, more)| *more);
+    Ok(differing.map(|(range, _)| range).collect())
 }

@@ -113,7 +113,10 @@ impl Store {
         }
     }
 
-    pub(crate) fn ids_in(&self, range: &Range<Id>) -> impl Iterator<Item = Id> + use<'_> {
+    pub(crate) fn ids_in(
+        &self,
+        range: &Range<Id>,
+    ) -> impl DoubleEndedIterator<Item = Id> + use<'_> {
         // `BTreeMap::range` would panic if a peer sent a reversed range.
         let range = range.start..range.end.max(range.start);
         self.records.range(range).map(|(id, _)| *id)

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The rate limit protects the failure detector and the application's queries.
 
-use crate::cluster::{Cluster, addr, secs, take_warnings};
+use crate::cluster::{Cluster, addr, link, secs, take_warnings};
+
+fn bytes_sent(cluster: &Cluster) -> u64 {
+    let stats = cluster.net.node_stats(&addr(0)).expect("it runs");
+    stats.bytes_sent + 28 * stats.datagrams_sent
+}
 
 fn assert_harmless(mut cluster: Cluster) {
     let (_, failed_percent) = cluster.complete_beside_queries();
@@ -39,19 +44,28 @@ fn slow_member_acknowledges_fast_peers_within_its_rate() {
 }
 
 #[test]
+fn retransmissions_count_towards_the_rate() {
+    // At this round trip, foca sends each part twice.
+    let mut cluster = Cluster::new(1, link(0, 300));
+    cluster.rate = 50_000;
+    let mut cluster = cluster.with_members(4);
+    cluster.write(0, 500);
+    let before = bytes_sent(&cluster);
+    cluster.net.run_for(secs(10));
+    let rate = (bytes_sent(&cluster) - before) / 10;
+    assert!((30_000..=50_000).contains(&rate), "{rate}");
+}
+
+#[test]
 fn rate_bounds_the_traffic_to_all_peers_together() {
     let mut cluster = Cluster::lan();
     cluster.rate = 100_000;
     let mut cluster = cluster.with_members(8);
-    let sent = |cluster: &Cluster| {
-        let stats = cluster.net.node_stats(&addr(0)).expect("it runs");
-        stats.bytes_sent + 28 * stats.datagrams_sent
-    };
     (0..8).for_each(|host| cluster.write(host, 200));
     for _ in 0..4 {
-        let before = sent(&cluster);
+        let before = bytes_sent(&cluster);
         cluster.net.run_for(secs(1));
-        let bytes = sent(&cluster) - before;
+        let bytes = bytes_sent(&cluster) - before;
         assert!((60_000..=100_000).contains(&bytes), "{bytes}");
     }
 }

@@ -133,7 +133,9 @@ impl Host {
         let mut time = self.clock.lock();
         time.now = now;
         // Dropping a timer fires it.
-        time.timers.retain(|deadline, _| *deadline > now);
+        while let Some(timer) = time.timers.first_entry().filter(|it| *it.key() <= now) {
+            timer.remove();
+        }
     }
 }
 
