@@ -24,10 +24,10 @@ pub const PAYLOAD_BYTES_MAX: usize = 4 << 20;
 /// A rate for a LAN: it needs an uplink of 400 Mbit/s.
 pub const DEFAULT_BYTES_PER_SECOND: u32 = 25_000_000;
 
-/// Payload per part. With the longest name, a datagram still fits foca's fallback size of 1 KiB.
+/// Payload per part. The rest of a datagram of 1 KiB is for the query's name and headers.
 const PART_BYTES: usize = 832;
 
-/// What headers, encryption, UDP and IP add to a part or a response, at most.
+/// An allowance for what headers, encryption, UDP and IP add to a part or a response.
 const OVERHEAD_BYTES: usize = 160;
 
 /// Parts in flight. A member handles 32 queries of a peer at a time, and others need some.
@@ -131,8 +131,9 @@ impl LargeQueries {
             tokio::select! {
                 biased;
                 response = &mut response => return response,
-                () = self.clock.sleep(backoff) => self.requests.reserve(&*self.clock, cost(name, &part)),
-            };
+                () = self.clock.sleep(backoff) => {}
+            }
+            self.requests.reserve(&*self.clock, cost(name, &part));
             backoff = BACKOFF_MAX.min(backoff * 2);
         }
     }
@@ -146,7 +147,7 @@ impl LargeQueries {
                 query.payload = payload;
                 return Some(query);
             }
-            Ok(None) => query.respond([]).expect("a short response"),
+            Ok(None) => drop(query.respond([])),
             Err(error) => query.fail(1, error),
         }
         None
@@ -161,10 +162,8 @@ impl LargeQueries {
         }
 
         let mut all = self.incomplete.lock().expect("not poisoned");
-        let position = all
-            .iter()
-            .position(|q| (q.from, q.number) == (from, number));
-        let earlier = position.and_then(|position| all.remove(position));
+        let is_same = |query: &Incomplete| (query.from, query.number) == (from, number);
+        let earlier = all.iter().position(is_same).and_then(|at| all.remove(at));
         let mut parts = earlier.map(|query| query.parts).unwrap_or_default();
         parts.insert(index, data.to_vec());
         if header.is_last {
@@ -179,13 +178,8 @@ impl LargeQueries {
             number,
             parts,
         });
-        while all.len() > INCOMPLETE_MAX
-            || all
-                .iter()
-                .map(|q| q.parts.len() * PART_BYTES)
-                .sum::<usize>()
-                > INCOMPLETE_BYTES_MAX
-        {
+        let bytes = |query: &Incomplete| query.parts.len() * PART_BYTES;
+        while all.len() > INCOMPLETE_MAX || INCOMPLETE_BYTES_MAX < all.iter().map(bytes).sum() {
             all.pop_front();
         }
         Ok(None)

@@ -149,7 +149,7 @@ impl Protocol {
             return;
         };
         match self.response(query.from, &query.payload).await {
-            Ok(response) => query.respond(response).expect("a short response"),
+            Ok(response) => drop(query.respond(response)),
             Err(error) => query.fail(1, error.to_string()),
         }
     }
@@ -185,9 +185,9 @@ impl Protocol {
                 let sent = self.send(peer, &batch).await;
                 self.fetching.lock().expect("not poisoned").remove(&peer);
                 sent?;
-                let dequeue =
-                    |ids: &mut BTreeSet<Id>| batch.keys().for_each(|id| _ = ids.remove(id));
-                self.outbox.update(peer, dequeue);
+                for id in batch.keys() {
+                    self.outbox.update(peer, |ids| _ = ids.remove(id));
+                }
                 let rest_end = batch.keys().next().filter(|_| has_more);
                 Ok(encode(&(replica.time(), rest_end)))
             }
