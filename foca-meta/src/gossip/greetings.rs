@@ -95,7 +95,7 @@ impl<I: Identity> Greetings<I> {
                     self.fetches_until = now + timeout;
                     false
                 }
-                Some(true) | None => greeting.attempts < ATTEMPTS_MAX,
+                Some(true) | None => greeting.attempts < ATTEMPTS_MAX || now < greeting.due,
             });
         // When many members start together, their values arrive sooner than responses would.
         if replace(&mut self.values, store.values()) >= store.values() && !foca.is_rate_limited(now)
