@@ -24,6 +24,10 @@ const ATTEMPTS_AWAITED: u8 = 2;
 /// socket's send buffer until ARP fails, and must not fill it.
 const IN_FLIGHT_MAX: usize = 32;
 
+/// Replaces [`IN_FLIGHT_MAX`] until a member has revealed that it has only the core. Until then
+/// values may be missing because of congestion, which greetings would prolong.
+const IN_FLIGHT_INITIAL: usize = 2;
+
 /// Minimum time before a greeting is repeated, however short `probe_rtt` is.
 const TIMEOUT_MIN: Duration = Duration::from_millis(50);
 
@@ -44,6 +48,7 @@ pub(crate) struct Greetings<I> {
     pub(super) due: Instant,
     /// The number of stored values at the latest round.
     values: usize,
+    in_flight_max: usize,
     /// Until when the values of members that support metadata may be on their way.
     fetches_until: Instant,
     /// The number of responses that are worth waiting for. Each round counts them anew.
@@ -56,6 +61,7 @@ impl<I: Identity> Greetings<I> {
             members: BTreeMap::new(),
             due: Instant::MAX,
             values: 0,
+            in_flight_max: IN_FLIGHT_INITIAL,
             fetches_until: Instant::ZERO,
             awaited: 0,
         }
@@ -85,7 +91,10 @@ impl<I: Identity> Greetings<I> {
         self.members
             .retain(|key, greeting| match foca.is_extended(&greeting.id) {
                 _ if store.get(*key).is_some() => false,
-                Some(false) => false,
+                Some(false) => {
+                    self.in_flight_max = IN_FLIGHT_MAX;
+                    false
+                }
                 // Anti-entropy is not enough, because it may pick peers that are joining as well.
                 Some(true) if greeting.attempts > 0 => {
                     outbox.push(
@@ -123,7 +132,7 @@ impl<I: Identity> Greetings<I> {
         timeout: Duration,
         foca: &mut Foca<I, impl Codec<I>, impl Broadcasts<I>>,
     ) {
-        let (mut room, mut fewest) = (IN_FLIGHT_MAX, ATTEMPTS_MAX);
+        let (mut room, mut fewest) = (self.in_flight_max, ATTEMPTS_MAX);
         for greeting in self.members.values() {
             if greeting.due <= now {
                 fewest = fewest.min(greeting.attempts);
