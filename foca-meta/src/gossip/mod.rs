@@ -4,7 +4,6 @@
 //! lack (`pull`). Periodic anti-entropy rounds repair whatever gossip missed.
 
 pub(crate) mod anti_entropy;
-mod greetings;
 mod pull;
 mod push;
 
@@ -17,7 +16,6 @@ use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::gossip::anti_entropy::AntiEntropy;
-use crate::gossip::greetings::Greetings;
 use crate::gossip::pull::Pulls;
 use crate::gossip::push::Gossip;
 use crate::outbox::{Message, Outbox, Peer};
@@ -44,7 +42,6 @@ pub(crate) struct Replica<I: Identity> {
     pub(crate) gossip: Gossip,
     pub(crate) pulls: Pulls<I>,
     pub(crate) anti_entropy: AntiEntropy,
-    pub(crate) greetings: Greetings<I>,
     pub(crate) random: Random,
     pub(crate) stats: MetaStats,
 }
@@ -60,7 +57,6 @@ impl<I: Identity> Replica<I> {
             gossip: Gossip::new(),
             pulls: Pulls::new(),
             anti_entropy: AntiEntropy::new(),
-            greetings: Greetings::new(),
             random: Random::new(seed),
             stats: MetaStats::default(),
         }
@@ -179,12 +175,6 @@ impl<I: Identity> Replica<I> {
     ) {
         self.patches.expire(now);
         let (store, random) = (&mut self.store, &mut self.random);
-        if self.greetings.due <= now {
-            self.greetings.run_round(now, store, outbox, foca);
-            if self.anti_entropy.is_peerless() && foca.draw_extended().is_some() {
-                self.anti_entropy.schedule(now);
-            }
-        }
         if self.anti_entropy.due <= now {
             if foca.status() != Status::Joined {
                 self.anti_entropy.due = Instant::MAX;
@@ -245,14 +235,12 @@ impl<I: Identity> Replica<I> {
             .due()
             .min(self.gossip.due)
             .min(self.anti_entropy.due)
-            .min(self.greetings.due)
     }
 
     /// Cancels all rounds and pulls.
     pub(crate) fn stop(&mut self) {
         self.gossip.due = Instant::MAX;
         self.anti_entropy.due = Instant::MAX;
-        self.greetings = Greetings::new();
         self.pulls.clear();
     }
 }

@@ -104,14 +104,6 @@ impl<I: Identity> Meta<I> {
         true
     }
 
-    /// Returns how many responses this node still expects from members without a value, which it
-    /// asks whether they support metadata.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn awaited_greetings(&self) -> usize {
-        self.replica.greetings.awaited
-    }
-
     /// Returns the most recent time at which a peer confirmed that its metadata and events matched
     /// this node's.
     #[must_use]

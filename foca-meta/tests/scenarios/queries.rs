@@ -700,13 +700,12 @@ fn has_query_is_true_until_the_query_is_read_or_times_out() {
 /// Rule: ASK-5
 #[test]
 fn first_query_to_an_unknown_peer_needs_no_probe_even_after_a_loss() {
-    for (to, is_lost) in (1..=10).zip([false, true].into_iter().cycle()) {
-        // The members have only just met, so no greeting (META-15) has been sent yet.
-        let mut network = Network::new(19);
-        let hosts = (0..100).map(|n| Host::new(n, 1, Instant::ZERO));
-        insert_converged(&mut network, hosts.collect());
-        let host = network.machine(&addr(0)).expect("a member");
-        assert_eq!(host.foca.is_extended(&member(to, 1)), None);
+    let mut network = members(100, 19, Link::default());
+    let host = network.machine(&addr(0)).expect("a member");
+    let is_unknown = |n: &u16| host.foca.is_extended(&member(*n, 1)).is_none();
+    let unknown = Vec::from_iter((1..100).filter(is_unknown).take(10));
+    assert_eq!(unknown.len(), 10);
+    for (to, is_lost) in unknown.into_iter().zip([false, true].into_iter().cycle()) {
         network.partition(move |from, _| is_lost && *from == addr(0));
         let id = query(&mut network, (0, to), ("echo", b""), seconds(5)).expect("query accepted");
         network.heal();

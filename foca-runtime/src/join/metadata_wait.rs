@@ -2,9 +2,7 @@
 //!
 //! A member without metadata looks the same as one whose metadata has not arrived. If some members'
 //! metadata is missing and no more arrives, the node waits until a *sync check* (a digest
-//! comparison) confirms that a peer has the same metadata as this node. It first waits until
-//! `foca-meta` has asked those members whether they support metadata, because the peers that are
-//! known to support it may be joining as well.
+//! comparison) confirms that a peer has the same metadata as this node.
 
 use std::time::Duration;
 
@@ -24,15 +22,24 @@ const CHECK_PERIOD: Duration = Duration::from_millis(200);
 /// comparisons instead of time keeps a process stall from using up the wait.
 const CHECKS_MAX: usize = 25;
 
+/// Smaller limit that replaces [`CHECKS_MAX`] while no peer is known to support metadata: after
+/// this many attempts to compare digests, a joining node stops waiting for metadata.
+const CHECKS_WITHOUT_PEER_MAX: usize = 4;
+
+/// Number of peers that are asked whether they support metadata each time that a joining node
+/// checks for missing values.
+const GREETINGS_PER_CHECK: usize = 8;
+
 pub(crate) struct MetadataWait {
     started: Instant,
-    /// The lowest number of missing values and awaited greetings so far. Only a new minimum counts
-    /// as progress, so that membership churn cannot prolong the wait forever.
+    /// The lowest number of peers with missing metadata so far. Only a new minimum counts as
+    /// progress, so that membership churn cannot prolong the wait forever.
     fewest_missing: usize,
     progress_at: Instant,
     check_at: Instant,
     /// Number of metadata digest comparisons since `fewest_missing` most recently decreased.
     checks: usize,
+    has_peer: bool,
     /// Whether the node gave up waiting for metadata after [`CHECKS_MAX`] digest comparisons.
     pub(super) has_timed_out: bool,
 }
@@ -45,6 +52,7 @@ impl MetadataWait {
             progress_at: now,
             check_at: now,
             checks: 0,
+            has_peer: false,
             has_timed_out: false,
         }
     }
@@ -57,7 +65,8 @@ impl MetadataWait {
         meta: &mut Meta<I>,
         foca: &mut Foca<I, C, B>,
     ) -> bool {
-        let missing = foca.members().len().saturating_sub(meta.peers_with_value());
+        let present = meta.peers_with_value();
+        let missing = foca.members().len().saturating_sub(present);
         // The count lags behind membership events that were not polled yet.
         if missing == 0
             && foca
@@ -66,30 +75,51 @@ impl MetadataWait {
         {
             return true;
         }
-        let greetings = meta.awaited_greetings();
-        if missing + greetings < self.fewest_missing {
-            self.fewest_missing = missing + greetings;
+        if missing < self.fewest_missing {
+            self.fewest_missing = missing;
             self.progress_at = now;
             self.check_at = now + CHECK_PERIOD;
             self.checks = 0;
         }
         let is_in_sync = meta.last_in_sync().is_some_and(|at| at > self.progress_at);
-        let has_waited = greetings == 0 && now >= self.started + META_WAIT;
-        if has_waited && (is_in_sync || foca.draw_extended().is_none()) {
+        let is_unsupported = !self.has_peer && self.checks >= CHECKS_WITHOUT_PEER_MAX;
+        if (is_in_sync || is_unsupported) && now >= self.started + META_WAIT {
             return true;
         }
         if now < self.check_at {
             return false;
         }
-        // With slow timing, a single greeting can outlast the comparisons.
-        if self.checks >= CHECKS_MAX && now >= self.progress_at + foca.config().probe_rtt * 2 {
+        if self.checks == CHECKS_MAX {
             tracing::info!("stopped waiting for metadata; {missing} members have none so far");
             self.has_timed_out = true;
             return true;
         }
-        meta.check_sync(foca);
+        self.has_peer = meta.check_sync(foca);
+        if missing > present {
+            // The few peers that we know to support metadata may be joining as well.
+            self.greet_members(now, foca);
+        }
         self.checks += 1;
         self.check_at = now + CHECK_PERIOD;
         false
+    }
+
+    /// Asks the next few members whether they support metadata.
+    fn greet_members<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
+        &self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        let batches = foca.members().len().div_ceil(GREETINGS_PER_CHECK).max(1);
+        let unknown: Vec<I> = foca
+            .members()
+            .skip(self.checks % batches * GREETINGS_PER_CHECK)
+            .take(GREETINGS_PER_CHECK)
+            .filter(|member| foca.is_extended(&member.id).is_none())
+            .map(|member| member.id.clone())
+            .collect();
+        for id in unknown {
+            foca.greet(now, &id);
+        }
     }
 }
