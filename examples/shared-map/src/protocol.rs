@@ -137,7 +137,7 @@ impl Protocol {
         let ahead = replica.excess_skew(replica.time(), peer_time);
         if let Some(seconds) = ahead.or(replica.excess_skew(peer_time, sent_at)) {
             let direction = if ahead.is_some() { "ahead" } else { "behind" };
-            let detail = format_args!("{peer} is {seconds} s {direction}");
+            let detail = format!("{peer} is {seconds} s {direction}");
             replica.warn("clocks differ, so writes can lose or expire early", detail);
         }
         Ok(response)

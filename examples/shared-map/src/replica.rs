@@ -72,7 +72,7 @@ impl Replica {
         if let Some((then, time_then)) = read_at.replace((now, time)) {
             let expected = time_then + (now - then).as_millis() as u64;
             if let Some(seconds) = self.excess_skew(time.min(expected), time.max(expected)) {
-                let detail = format_args!("{seconds} s, so entries can expire early or return");
+                let detail = format!("{seconds} s, so entries can expire early or return");
                 self.warn("the wall clock has jumped", detail);
             }
         }
@@ -113,10 +113,10 @@ impl Replica {
         if let Some(latest) = records.iter().map(|record| record.time).max() {
             let horizon = self.store().horizon;
             if let Some(seconds) = self.excess_skew(self.time(), latest) {
-                let detail = format_args!("{source} has one that is {seconds} s ahead");
+                let detail = format!("{source} has one that is {seconds} s ahead");
                 self.warn("a write is from the future", detail);
             } else if self.excess_skew(latest, horizon).is_some() {
-                let detail = format_args!("{source} is too old, or a clock is wrong");
+                let detail = format!("{source} is too old, or a clock is wrong");
                 self.warn("writes have expired on arrival", detail);
             }
         }
@@ -129,10 +129,10 @@ impl Replica {
         }
         let memory = self.store().memory;
         if result.is_err() {
-            let detail = format_args!("refused writes from {source}, so replicas differ");
+            let detail = format!("refused writes from {source}, so replicas differ");
             self.warn("the map is at twice its size limit", detail);
         } else if memory > bytes_max {
-            let detail = format_args!("{memory} of {bytes_max} bytes, so local writes fail");
+            let detail = format!("{memory} of {bytes_max} bytes, so local writes fail");
             self.warn("the map is beyond its size limit", detail);
         }
         result
