@@ -300,6 +300,44 @@ fn greet_reveals_support() {
     }
 }
 
+/// Returns what member 0 knows of member 1 after one greeting. `prepare` gives that something to send.
+fn support_after_greeting(config: &Config, prepare: fn(&mut Node)) -> Option<bool> {
+    let [mut one, _] = pair(&extended(&Config::lan()), config);
+    let mut other = support::node_with(id(1), config.clone(), support::Policy::everything(), 2);
+    other.restore(Instant::ZERO, [Member::alive(id(0))]);
+    let exchange = |from: &mut Node, to: &mut Node| {
+        for (destination, datagram) in support::transmits(from, Instant::ZERO) {
+            if destination == to.identity().addr {
+                assert_eq!(to.handle_datagram(Instant::ZERO, &datagram), Ok(()));
+            }
+        }
+    };
+    prepare(&mut other);
+    one.greet(Instant::ZERO, &id(1));
+    exchange(&mut one, &mut other);
+    exchange(&mut other, &mut one);
+    one.is_extended(&id(1))
+}
+
+/// Rule: EXT-5
+#[test]
+fn ack_of_a_greeting_reveals_support_while_updates_are_pending() {
+    let (on, off) = (extended(&Config::lan()), Config::lan());
+    let updates: [fn(&mut Node); 4] = [
+        |node| node.merge(at(0), [member(2, 0, State::Alive)]),
+        |node| node.merge(at(0), [member(2, 0, State::Suspect)]),
+        |node| node.merge(at(0), [member(0, 1, State::Alive)]),
+        |node| assert!(node.broadcast(at(0), b"item").is_ok()),
+    ];
+    for (index, update) in updates.into_iter().enumerate() {
+        assert_eq!(support_after_greeting(&on, update), Some(true), "{index}");
+        assert_eq!(support_after_greeting(&off, update), Some(false), "{index}");
+    }
+    // A suspicion of the receiver takes the place of the mark.
+    let suspect = |node: &mut Node| node.merge(at(0), [member(0, 0, State::Suspect)]);
+    assert_eq!(support_after_greeting(&on, suspect), None);
+}
+
 /// Rule: EXT-5
 #[test]
 fn draw_finds_only_supporting_member() {

@@ -6,7 +6,7 @@
 use alloc::boxed::Box;
 
 use crate::config::settings::Wire;
-use crate::engine::inbox::{Extended, Extension, MARK};
+use crate::engine::inbox::{BARE_PINGS, Extended, Extension, MARK};
 use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::receive::Packet;
 use crate::engine::state_machine::{Machine, Types};
@@ -14,11 +14,6 @@ use crate::membership::table::Slot;
 use crate::wire::addressing::EnvelopeBytes;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Header, Identity, Instant, Message};
-
-/// One in this many `Ping`s, selected by probe number, is sent without membership updates, and so
-/// is its `Ack`. Only such empty datagrams can advertise extension support, and under constant
-/// churn there would otherwise be none.
-const BARE_PINGS: u32 = 8;
 
 impl<T: Types> Machine<T> {
     /// Records whether the sender supports extensions, and stores any extension payload. Returns

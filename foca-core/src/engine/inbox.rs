@@ -10,11 +10,16 @@ use crate::wire::anti_entropy::SyncBody;
 use crate::wire::encode::COUNT_BYTES;
 use crate::wire::message::Body;
 use crate::wire::native::{self, EXTENSION};
-use crate::{Codec, Header, Identity, Member, Message, Reject};
+use crate::{Codec, Header, Identity, Member, Message, Reject, State};
 
 /// The bytes that advertise extension support: an explicit member count of zero, which members
 /// without that support read as an empty list.
 pub(crate) const MARK: [u8; COUNT_BYTES] = [0; COUNT_BYTES];
+
+/// One in this many `Ping`s, selected by probe number, is sent without membership updates, and so
+/// is its `Ack`. Only such empty datagrams can advertise extension support, and under constant
+/// churn there would otherwise be none.
+pub(crate) const BARE_PINGS: u32 = 8;
 
 /// What a datagram reveals about its sender's extension support.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -103,7 +108,20 @@ impl<I: Identity> Inbox<I> {
         }
         self.decode_body(codec, wire, header.message.kind().body, &mut rest)
             .ok_or(Reject::Undecodable)?;
+        if has_extensions && self.is_unexpected_in_bare_ack(&header, rest) {
+            self.extended = Extended::No;
+        }
         Ok((header, rest))
+    }
+
+    /// Returns whether an `Ack` carries something that a sender with extensions would have left
+    /// out.
+    fn is_unexpected_in_bare_ack(&self, header: &Header<I>, broadcasts: &[u8]) -> bool {
+        let is_suspicion_of_receiver = |(member, _): &(Member<I>, Accuser)| {
+            member.state == State::Suspect && member.id.addr() == header.dst.addr()
+        };
+        matches!(header.message, Message::Ack { number } if number % BARE_PINGS == 0)
+            && !(broadcasts.is_empty() && self.members.iter().all(is_suspicion_of_receiver))
     }
 
     /// Decodes a datagram body. Custom broadcasts are only validated, and left in `rest`.
