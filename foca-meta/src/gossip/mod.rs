@@ -4,6 +4,7 @@
 //! lack (`pull`). Periodic anti-entropy rounds repair whatever gossip missed.
 
 pub(crate) mod anti_entropy;
+mod greetings;
 mod pull;
 mod push;
 
@@ -16,6 +17,7 @@ use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::gossip::anti_entropy::AntiEntropy;
+use crate::gossip::greetings::Greetings;
 use crate::gossip::pull::Pulls;
 use crate::gossip::push::Gossip;
 use crate::outbox::{Message, Outbox, Peer};
@@ -42,21 +44,24 @@ pub(crate) struct Replica<I: Identity> {
     pub(crate) gossip: Gossip,
     pub(crate) pulls: Pulls<I>,
     pub(crate) anti_entropy: AntiEntropy,
+    pub(crate) greetings: Greetings<I>,
     pub(crate) random: Random,
     pub(crate) stats: MetaStats,
 }
 
 impl<I: Identity> Replica<I> {
     pub(crate) fn new(id: &I, store: Store<I>, seed: u64, codec: &impl Codec<I>) -> Self {
+        let local_key = store.hashes.member_key(codec, id.addr());
         Self {
             local_id: id.clone(),
-            local_key: store.hashes.member_key(codec, id.addr()),
+            local_key,
             local_items: BTreeMap::new(),
             patches: Patches::new(store.bytes_max),
             store,
             gossip: Gossip::new(),
             pulls: Pulls::new(),
             anti_entropy: AntiEntropy::new(),
+            greetings: Greetings::new(local_key),
             random: Random::new(seed),
             stats: MetaStats::default(),
         }
@@ -175,6 +180,12 @@ impl<I: Identity> Replica<I> {
     ) {
         self.patches.expire(now);
         let (store, random) = (&mut self.store, &mut self.random);
+        if self.greetings.due <= now {
+            let has_found_peer = self.greetings.run_round(now, store, outbox, foca);
+            if has_found_peer && self.anti_entropy.is_peerless() {
+                self.anti_entropy.schedule(now);
+            }
+        }
         if self.anti_entropy.due <= now {
             if foca.status() != Status::Joined {
                 self.anti_entropy.due = Instant::MAX;
@@ -235,12 +246,14 @@ impl<I: Identity> Replica<I> {
             .due()
             .min(self.gossip.due)
             .min(self.anti_entropy.due)
+            .min(self.greetings.due)
     }
 
     /// Cancels all rounds and pulls.
     pub(crate) fn stop(&mut self) {
         self.gossip.due = Instant::MAX;
         self.anti_entropy.due = Instant::MAX;
+        self.greetings = Greetings::new(self.local_key);
         self.pulls.clear();
     }
 }

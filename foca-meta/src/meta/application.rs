@@ -104,6 +104,14 @@ impl<I: Identity> Meta<I> {
         true
     }
 
+    /// Returns whether this node is still asking members without a value whether they support
+    /// metadata.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_greeting(&self) -> bool {
+        self.replica.greetings.due != Instant::MAX
+    }
+
     /// Returns the most recent time at which a peer confirmed that its metadata and events matched
     /// this node's.
     #[must_use]

@@ -197,6 +197,7 @@ impl<I: Identity> Values<I> {
         let Some(member) = foca.member(addr).filter(|member| member.state.is_active()) else {
             replica.store.set_visible(key, false);
             replica.pulls.remove(key);
+            replica.greetings.remove(key);
             return;
         };
         let stored = replica.store.any(key);
@@ -206,6 +207,9 @@ impl<I: Identity> Values<I> {
             if !replica.pulls.add_unannounced(key, due) {
                 replica.anti_entropy.schedule(due);
             }
+            // The value usually arrives first, which makes the greeting unnecessary.
+            let due = due + foca.config().probe_rtt / 2;
+            replica.greetings.add(key, member.id.clone(), due);
         } else if replica.show(now, key) {
             self.changes.insert(addr.clone());
             replica.pulls.remove(key);

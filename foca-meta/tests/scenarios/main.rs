@@ -7,6 +7,7 @@ mod event_load;
 mod fragmentation;
 mod generations;
 mod gossip;
+mod greetings;
 mod large_cluster;
 mod limits;
 mod patches;

@@ -2,7 +2,9 @@
 //!
 //! A member without metadata looks the same as one whose metadata has not arrived. If some members'
 //! metadata is missing and no more arrives, the node waits until a *sync check* (a digest
-//! comparison) confirms that a peer has the same metadata as this node.
+//! comparison) confirms that a peer has the same metadata as this node. It first waits until
+//! `foca-meta` has asked those members whether they support metadata, because the peers that are
+//! known to support it may be joining as well.
 
 use std::time::Duration;
 
@@ -22,13 +24,9 @@ const CHECK_PERIOD: Duration = Duration::from_millis(200);
 /// comparisons instead of time keeps a process stall from using up the wait.
 const CHECKS_MAX: usize = 25;
 
-/// Smaller limit that replaces [`CHECKS_MAX`] while no peer is known to support metadata: after
-/// this many attempts to compare digests, a joining node stops waiting for metadata.
-const CHECKS_WITHOUT_PEER_MAX: usize = 4;
-
-/// Number of peers that are asked whether they support metadata each time that a joining node
-/// checks for missing values.
-const GREETINGS_PER_CHECK: usize = 8;
+/// The wait for greetings may last this many times `probe_rtt`, because with slow timing they take
+/// longer than [`CHECKS_MAX`] comparisons.
+const GREETING_RTTS: u32 = 10;
 
 pub(crate) struct MetadataWait {
     started: Instant,
@@ -39,7 +37,6 @@ pub(crate) struct MetadataWait {
     check_at: Instant,
     /// Number of metadata digest comparisons since `fewest_missing` most recently decreased.
     checks: usize,
-    has_peer: bool,
     /// Whether the node gave up waiting for metadata after [`CHECKS_MAX`] digest comparisons.
     pub(super) has_timed_out: bool,
 }
@@ -52,7 +49,6 @@ impl MetadataWait {
             progress_at: now,
             check_at: now,
             checks: 0,
-            has_peer: false,
             has_timed_out: false,
         }
     }
@@ -65,8 +61,7 @@ impl MetadataWait {
         meta: &mut Meta<I>,
         foca: &mut Foca<I, C, B>,
     ) -> bool {
-        let present = meta.peers_with_value();
-        let missing = foca.members().len().saturating_sub(present);
+        let missing = foca.members().len().saturating_sub(meta.peers_with_value());
         // The count lags behind membership events that were not polled yet.
         if missing == 0
             && foca
@@ -82,44 +77,23 @@ impl MetadataWait {
             self.checks = 0;
         }
         let is_in_sync = meta.last_in_sync().is_some_and(|at| at > self.progress_at);
-        let is_unsupported = !self.has_peer && self.checks >= CHECKS_WITHOUT_PEER_MAX;
-        if (is_in_sync || is_unsupported) && now >= self.started + META_WAIT {
+        let greetings_end = self.started + foca.config().probe_rtt.saturating_mul(GREETING_RTTS);
+        let is_greeting = meta.is_greeting() && (self.checks < CHECKS_MAX || now < greetings_end);
+        let has_waited = !is_greeting && now >= self.started + META_WAIT;
+        if has_waited && (is_in_sync || foca.draw_extended().is_none()) {
             return true;
         }
         if now < self.check_at {
             return false;
         }
-        if self.checks == CHECKS_MAX {
+        if self.checks >= CHECKS_MAX && !is_greeting {
             tracing::info!("stopped waiting for metadata; {missing} members have none so far");
             self.has_timed_out = true;
             return true;
         }
-        self.has_peer = meta.check_sync(foca);
-        if missing > present {
-            // The few peers that we know to support metadata may be joining as well.
-            self.greet_members(now, foca);
-        }
+        meta.check_sync(foca);
         self.checks += 1;
         self.check_at = now + CHECK_PERIOD;
         false
-    }
-
-    /// Asks the next few members whether they support metadata.
-    fn greet_members<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
-        &self,
-        now: Instant,
-        foca: &mut Foca<I, C, B>,
-    ) {
-        let batches = foca.members().len().div_ceil(GREETINGS_PER_CHECK).max(1);
-        let unknown: Vec<I> = foca
-            .members()
-            .skip(self.checks % batches * GREETINGS_PER_CHECK)
-            .take(GREETINGS_PER_CHECK)
-            .filter(|member| foca.is_extended(&member.id).is_none())
-            .map(|member| member.id.clone())
-            .collect();
-        for id in unknown {
-            foca.greet(now, &id);
-        }
     }
 }

@@ -6,6 +6,7 @@ mod cluster;
 mod commands;
 mod conflict;
 mod departed;
+mod devices;
 mod diagnostics;
 mod election;
 mod election_progress;
