@@ -539,6 +539,41 @@ fn restarted_member_does_not_get_the_old_events_of_a_frozen_one() {
     }
 }
 
+/// The frozen member takes its old events for those of a separate history, which peers lack.
+/// Rule: EVENT-8
+#[test]
+fn false_alarm_of_a_flush_ends_30_seconds_after_a_freeze() {
+    for (awake, is_complete) in [(15, false), (35, true)] {
+        let mut cluster = old_cluster(3, 1);
+        cluster.burst(2..3, 1);
+        cluster.run_for(seconds(1));
+        cluster.network.pause(&addr(2));
+        let paused_at = cluster.network.now();
+        cluster.members.retain(|(member, ..)| *member != addr(2));
+        cluster.flood(2, seconds(7));
+        cluster.run_for(seconds(60));
+        let lag = cluster.network.now().duration_since(paused_at);
+        let network = &mut cluster.network;
+        network.with(&addr(2), |host, _| host.clock_lag = lag);
+        network.resume(&addr(2));
+        cluster.run_for(seconds(awake));
+        cluster.network.with(&addr(2), |host, _| {
+            let now = paused_at + seconds(awake);
+            let meta = host.meta.as_mut().expect("has metadata");
+            meta.start_flush(now, now + seconds(2), &mut host.foca);
+        });
+        cluster.run_for(seconds(3));
+        let result = cluster.with(2, |host, _| {
+            Some(host.meta.as_mut()?.finish_flush(&host.foca))
+        });
+        assert_eq!(
+            result.expect("has metadata").is_ok(),
+            is_complete,
+            "{awake}"
+        );
+    }
+}
+
 /// Member 3 knows events from before its start, whose times exceed that of the new event.
 /// Rule: EVENT-9
 #[test]

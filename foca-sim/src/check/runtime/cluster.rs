@@ -13,7 +13,7 @@ use super::invariant::{Invariant, Violation};
 use super::load::Load;
 use super::process::{Endpoint, Job, Process, host_addr};
 use super::roster::Replicas;
-use super::world::{MAIN, World};
+use super::world::{DEVICE_SEEDS, FIRST_DEVICE, MAIN, World};
 use crate::check::process_faults::{ProcessFault, ProcessFaults};
 use crate::check::{Feature, Plan};
 use crate::levels::DriverMachine;
@@ -157,7 +157,12 @@ impl<'a> Cluster<'a> {
 
     /// Starts a process on `host` with the default seeds.
     pub(super) fn start(&mut self, host: u16) {
-        let seeds = (0..self.plan.nodes.min(SEEDS_MAX)).map(|seed| self.addr(seed));
+        let seeds = if self.world.devices > 0 {
+            FIRST_DEVICE..FIRST_DEVICE + DEVICE_SEEDS
+        } else {
+            0..self.plan.nodes.min(SEEDS_MAX)
+        };
+        let seeds = seeds.map(|seed| self.addr(seed));
         let is_candidate = self.quorum() > 1 || host % 4 != 3;
         self.start_with(host, seeds.collect(), is_candidate);
     }
@@ -392,6 +397,7 @@ impl<'a> Cluster<'a> {
                 )
             })
             .collect();
+        let members = running.len() + usize::from(self.world.devices);
         self.processes.iter().find_map(|(host, process)| {
             let view = process.node.view();
             let wrong = running.iter().find(|(id, version, own_view)| {
@@ -404,7 +410,7 @@ impl<'a> Cluster<'a> {
             });
             match wrong {
                 Some((id, ..)) => Some(format!("{host} lacks {id} or its tags")),
-                None if view.len() > running.len() => Some(format!("{host} lists {view:?}")),
+                None if view.len() != members => Some(format!("{host} lists {view:?}")),
                 None => (!process.is_ready).then(|| format!("{host} is not ready")),
             }
         })
@@ -431,7 +437,9 @@ impl<'a> Cluster<'a> {
         let started = |(_, process): (_, &Process)| process.started;
         let first_seed = self.processes.range(..SEEDS_MAX).map(started).min();
         let first_other = self.processes.range(SEEDS_MAX..).map(started).min();
-        first_other.is_some_and(|other| first_seed.is_none_or(|seed| other + START_WINDOW < seed))
+        self.world.devices == 0
+            && first_other
+                .is_some_and(|other| first_seed.is_none_or(|seed| other + START_WINDOW < seed))
     }
 
     /// Returns the hosts that led an election at the most recent tick, and are not paused.

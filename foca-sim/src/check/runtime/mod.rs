@@ -7,6 +7,7 @@
 //! [`liveness`] checks progress while faults and load last.
 
 mod cluster;
+mod devices;
 mod faults;
 mod fenced_store;
 mod history;
@@ -40,7 +41,7 @@ use super::{Plan, Selection};
 pub fn check(plan: &Plan) -> Outcome {
     run::check(
         plan,
-        |plan| World::draw(plan, true),
+        |plan| World::draw(plan, true).with_devices(plan),
         scripted_faults::execute,
     )
 }

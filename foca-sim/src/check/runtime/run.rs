@@ -6,6 +6,7 @@ use std::time::Duration;
 use foca_core::Instant;
 
 use super::cluster::{Cluster, START_WINDOW};
+use super::devices;
 use super::faults::Faults;
 use super::invariant::{Invariant, Violation};
 use super::outcome::Outcome;
@@ -54,6 +55,8 @@ pub(super) struct Run<'a> {
     pub(super) faults: Faults,
     pub(super) workload: Workload,
     pub(super) minority_led_for: Option<Duration>,
+    /// When views agreed after the latest network fault or pause.
+    pub(super) healed_at: Instant,
     /// Interval at which applications run and invariants are checked.
     pub(super) tick: Duration,
     next_tick: Instant,
@@ -76,6 +79,7 @@ impl<'a> Run<'a> {
             faults: Faults::default(),
             workload: Workload::new(is_reliable),
             minority_led_for: None,
+            healed_at: Instant::ZERO,
             tick,
             next_tick: Instant::ZERO + tick,
             origin: Instant::ZERO,
@@ -90,6 +94,7 @@ impl<'a> Run<'a> {
             cluster.world, cluster.pause_tolerance
         );
         cluster.note(line);
+        (0..cluster.world.devices).for_each(|index| devices::boot(cluster, index));
         let mut steps = Vec::new();
         self.origin = self.cluster.now();
         if !self.cluster.world.is_old {
@@ -127,7 +132,7 @@ impl<'a> Run<'a> {
     /// violation.
     pub(super) fn recover(&mut self) -> bool {
         let plan = self.cluster.plan;
-        let deadline = self.cluster.now() + heals_within(&plan.config, plan.nodes);
+        let deadline = self.cluster.now() + heals_within(&plan.config, self.cluster.world.size());
         let elections = 0..self.cluster.world.elections.len();
         let mut agreed_since = None;
         let mut elected_since = None;
@@ -151,7 +156,9 @@ impl<'a> Run<'a> {
                 .find_map(|index| self.election_problem(index))
             {
                 None if now >= *elected_since.get_or_insert(now) + STABLE_FOR && is_over => {
-                    self.workload.is_reliable = true;
+                    if !std::mem::replace(&mut self.workload.is_reliable, true) {
+                        self.healed_at = agreed;
+                    }
                     return true;
                 }
                 None => {}

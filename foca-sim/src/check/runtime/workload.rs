@@ -9,6 +9,7 @@ use foca_runtime::limits::EVENTS_MAX;
 use foca_runtime::{Change, ChangeKind, GoneReason, MemberView, Update};
 
 use super::cluster::{Cluster, ProcessState};
+use super::devices;
 use super::invariant::Invariant;
 use super::jobs::Jobs;
 use super::process::{host_of, poll_once};
@@ -73,6 +74,9 @@ impl Workload {
             }
             self.finish_leave(cluster, host);
         }
+        if self.is_busy {
+            devices::act(cluster);
+        }
         self.jobs.check(cluster, self.is_reliable);
         if let Some(staleness) = &mut self.staleness {
             staleness.check(cluster, self.is_reliable);
@@ -94,6 +98,9 @@ impl Workload {
             cluster.note(format!("{host} is ready"));
             // A member whose seeds cannot introduce it to the cluster is effectively partitioned.
             self.is_reliable &= age < JOIN_TIMEOUT && !cluster.has_outlived_its_seeds();
+            if self.is_reliable {
+                check_ready_tags(cluster, host);
+            }
         }
     }
 
@@ -291,6 +298,21 @@ impl Workload {
         if cluster.restarts_pending.remove(&host) {
             cluster.start(host);
         }
+    }
+}
+
+/// Checks that `host`, which has just become ready, has the tags of all settled peers.
+fn check_ready_tags(cluster: &mut Cluster<'_>, host: u16) {
+    let process = &cluster.processes[&host];
+    let view = process.node.view();
+    let lacking = cluster.processes.values().find(|peer| {
+        let is_settled = peer.started + JOIN_TIMEOUT <= process.started && peer.leaving.is_none();
+        let member = view.get(&peer.addr);
+        is_settled && member.is_none_or(|member| member.tags().is_empty())
+    });
+    if let Some(peer) = lacking {
+        let seen = format!("{host} is ready without the tags of {}", peer.addr);
+        cluster.violate(Invariant::ReadyTags, seen);
     }
 }
 

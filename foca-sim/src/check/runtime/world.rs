@@ -9,6 +9,15 @@ use crate::check::{Feature, Plan};
 /// The size of the largest tag that comes with a candidacy.
 const BULK_MAX: usize = 60_000;
 
+/// Enough devices that a member is unlikely to meet another one with metadata by chance.
+const DEVICES: u16 = 50;
+
+/// The host of the first device. Plans and drills use lower ones.
+pub(super) const FIRST_DEVICE: u16 = 500;
+
+/// The number of devices that are seeds. Those never reboot.
+pub(super) const DEVICE_SEEDS: u16 = 2;
+
 /// The election that the drills are about. It has at least three hosts, and all spare ones.
 pub(super) const MAIN: usize = 0;
 
@@ -41,6 +50,8 @@ pub(super) struct World {
     pub(super) bulk: usize,
     /// Whether the cluster has a history when the faults start.
     pub(super) is_old: bool,
+    /// The number of further members that have only the core. If there are any, they are the seeds.
+    pub(super) devices: u16,
 }
 
 impl World {
@@ -79,7 +90,21 @@ impl World {
             },
             bulk,
             is_old: plan.seed % 3 == 1,
+            devices: 0,
         }
+    }
+
+    /// Gives one seed in six devices and no history. Half of those have a reliable network.
+    pub(super) fn with_devices(mut self, plan: &Plan) -> Self {
+        if matches!(plan.seed % 12, 0 | 10) && !plan.has(Feature::Crowds) {
+            (self.devices, self.is_old) = (DEVICES, false);
+        }
+        self
+    }
+
+    /// Returns the planned number of members, including devices.
+    pub(super) const fn size(&self) -> u16 {
+        self.nodes + self.devices
     }
 
     pub(super) fn main(&self) -> &Electorate {
@@ -122,6 +147,7 @@ impl World {
             ("observers", self.is_observed),
             ("large-values", self.bulk == BULK_MAX),
             ("old-cluster", self.is_old),
+            ("devices", self.devices > 0),
             ("two-regions", self.regions == 2),
             ("three-regions", self.regions == 3),
         ]

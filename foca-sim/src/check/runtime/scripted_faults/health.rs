@@ -71,7 +71,8 @@ pub(super) fn send_errors(run: &mut Run<'_>) {
     }
     // The limit is generous, because an isolated member probes slowly and waits up to four times as
     // long for a peer that has recovered before.
-    let limit = heals_within(&run.cluster.plan.config, nodes) + 10 * SECOND * u32::from(nodes);
+    let size = run.cluster.world.size();
+    let limit = heals_within(&run.cluster.plan.config, size) + 10 * SECOND * u32::from(size);
     let is_alone = run.advance_until(limit, |cluster| {
         cluster.processes[&host].node.members_count() == 0
     });
