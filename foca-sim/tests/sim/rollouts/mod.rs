@@ -2,6 +2,7 @@
 #![cfg(feature = "runtime")]
 
 mod cluster;
+mod devices;
 mod guide;
 #[path = "../../../src/check/runtime/lamport.rs"]
 mod lamport;
