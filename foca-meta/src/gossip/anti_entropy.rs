@@ -95,11 +95,6 @@ impl AntiEntropy {
         self.has_new_value = true;
     }
 
-    /// Returns whether the latest round found no peer that supports metadata.
-    pub(super) const fn is_peerless(&self) -> bool {
-        self.peerless_attempts > 0
-    }
-
     /// Returns whether the node has not joined, or has repeatedly found no peer that supports
     /// metadata.
     pub(crate) fn is_alone(&self, status: Status) -> bool {

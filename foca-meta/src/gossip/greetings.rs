@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
+use crate::gossip::pull::Pulls;
 use crate::outbox::{Message, Outbox, Peer};
 use crate::store::Store;
 use crate::store::key::Key;
@@ -21,8 +22,7 @@ const PINGS_MAX: u8 = 3;
 /// owners publish none, or because of congestion, which more greetings would prolong.
 const SAMPLE: usize = 3;
 
-/// Maximum number of greetings that await a response. Those for hosts without power stay in the
-/// socket's send buffer until ARP fails, and must not fill it.
+/// Maximum number of greetings that await a response, so that a burst fits the socket buffers.
 const IN_FLIGHT_MAX: usize = 32;
 
 /// Minimum time before a ping is repeated, however short `probe_rtt` is.
@@ -74,19 +74,17 @@ impl<I: Identity> Greetings<I> {
     }
 
     /// Pings members whose support is unknown, and requests the values of those that have revealed
-    /// it. Returns whether it requested any.
+    /// it.
     pub(super) fn run_round(
         &mut self,
         now: Instant,
         store: &Store<I>,
+        pulls: &Pulls<I>,
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, impl Codec<I>, impl Broadcasts<I>>,
-    ) -> bool {
+    ) {
         let timeout = TIMEOUT_MIN.max(foca.config().probe_rtt);
         self.due = now + timeout / ROUNDS_PER_RTT;
-        if foca.is_rate_limited(now) {
-            return false;
-        }
         self.members
             .retain(|salted, _| store.get(salted ^ self.salt).is_none());
         let is_core_only = |greeting: &Greeting<I>| foca.is_extended(&greeting.id) == Some(false);
@@ -94,8 +92,12 @@ impl<I: Identity> Greetings<I> {
             .members
             .iter_mut()
             .partition(|(_, greeting)| is_core_only(greeting));
-        let (mut in_flight, mut has_requested) = (0, false);
+        if !others.is_empty() && foca.is_rate_limited(now) {
+            return;
+        }
+        let mut in_flight = 0;
         for (salted, greeting) in others.into_iter().take(SAMPLE * (1 + core_only.len())) {
+            let key = salted ^ self.salt;
             let is_due = greeting.due <= now;
             if foca.is_extended(&greeting.id).is_none() {
                 if is_due && greeting.pings < PINGS_MAX {
@@ -106,12 +108,12 @@ impl<I: Identity> Greetings<I> {
             } else if !greeting.has_requested_value && (is_due || greeting.pings > 0) {
                 // Anti-entropy is not enough, because it may pick peers that are joining as well.
                 let peer = Peer::unsolicited(greeting.id.clone());
-                outbox.push(&peer, Message::Check(salted ^ self.salt));
+                outbox.push(&peer, Message::Check(key));
                 greeting.has_requested_value = true;
                 greeting.due = now + timeout;
-                has_requested = true;
             }
-            in_flight += usize::from(now < greeting.due);
+            // A large value takes many round trips.
+            in_flight += usize::from(now < greeting.due || pulls.awaits_later(key, 0));
             if in_flight == IN_FLIGHT_MAX {
                 break;
             }
@@ -119,6 +121,5 @@ impl<I: Identity> Greetings<I> {
         if in_flight == 0 {
             self.due = Instant::MAX;
         }
-        has_requested
     }
 }

@@ -181,10 +181,8 @@ impl<I: Identity> Replica<I> {
         self.patches.expire(now);
         let (store, random) = (&mut self.store, &mut self.random);
         if self.greetings.due <= now {
-            let has_found_peer = self.greetings.run_round(now, store, outbox, foca);
-            if has_found_peer && self.anti_entropy.is_peerless() {
-                self.anti_entropy.schedule(now);
-            }
+            self.greetings
+                .run_round(now, store, &self.pulls, outbox, foca);
         }
         if self.anti_entropy.due <= now {
             if foca.status() != Status::Joined {

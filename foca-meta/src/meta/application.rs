@@ -105,7 +105,7 @@ impl<I: Identity> Meta<I> {
     }
 
     /// Returns whether this node is still asking members without a value whether they support
-    /// metadata.
+    /// metadata, or fetching the values of those that do.
     #[doc(hidden)]
     #[must_use]
     pub fn is_greeting(&self) -> bool {

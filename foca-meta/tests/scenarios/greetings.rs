@@ -106,17 +106,10 @@ fn greetings_by(responsive: u16, times: [Duration; 2], limit: Option<u32>) -> [u
 
 /// Rule: META-15
 #[test]
-fn silent_members_get_three_pings_each_and_32_at_a_time() {
-    let times = [millis(750), seconds(60)];
-    assert_eq!(greetings_by(40, times, None), [32, 300]);
-}
-
-/// Rule: META-15
-#[test]
-fn three_members_are_greeted_and_three_more_for_each_device() {
-    for (devices, members) in [(0, 3), (1, 6), (5, 18)] {
+fn each_device_adds_three_members_that_get_three_pings_each_and_32_at_a_time() {
+    for (devices, at_once, members) in [(0, 3, 3), (1, 6, 6), (5, 18, 18), (40, 32, 100)] {
         let times = [millis(750), seconds(60)];
-        assert_eq!(greetings_by(devices, times, None), [members, 3 * members]);
+        assert_eq!(greetings_by(devices, times, None), [at_once, 3 * members]);
     }
 }
 

@@ -56,7 +56,7 @@ foca_core::counters! {
         /// member may return to `View::gone`.
         pub changes_forgotten: u64,
         /// Times that this node became ready with metadata missing, because none had arrived for
-        /// five seconds.
+        /// at least five seconds.
         pub metadata_timeouts: u64,
         /// Members assumed to have no metadata, because none had arrived after 15 seconds.
         pub pending_timeouts: u64,

@@ -76,9 +76,8 @@ impl MetadataWait {
             self.check_at = now + CHECK_PERIOD;
             self.checks = 0;
         }
+        let is_greeting = meta.is_greeting();
         let is_in_sync = meta.last_in_sync().is_some_and(|at| at > self.progress_at);
-        let greetings_end = self.started + foca.config().probe_rtt.saturating_mul(GREETING_RTTS);
-        let is_greeting = meta.is_greeting() && (self.checks < CHECKS_MAX || now < greetings_end);
         let has_waited = !is_greeting && now >= self.started + META_WAIT;
         if has_waited && (is_in_sync || foca.draw_extended().is_none()) {
             return true;
@@ -86,7 +85,8 @@ impl MetadataWait {
         if now < self.check_at {
             return false;
         }
-        if self.checks >= CHECKS_MAX && !is_greeting {
+        let greetings_end = self.started + foca.config().probe_rtt.saturating_mul(GREETING_RTTS);
+        if self.checks >= CHECKS_MAX && (!is_greeting || now >= greetings_end) {
             tracing::info!("stopped waiting for metadata; {missing} members have none so far");
             self.has_timed_out = true;
             return true;

@@ -130,8 +130,9 @@ impl<I> MemberView<I> {
     /// empty meanwhile.
     ///
     /// They usually arrive within a fraction of a second. A member that publishes no metadata is
-    /// pending for up to 15 seconds, or for one second if no member in the cluster has metadata. To
-    /// avoid that delay, have it publish an empty value with `NodeConfig::meta(&())`.
+    /// pending for up to 15 seconds. That ends after about a second if it has only the core, or if
+    /// no member in the cluster has metadata. To avoid the delay, have it publish an empty value
+    /// with `NodeConfig::meta(&())`.
     #[must_use]
     pub const fn is_pending(&self) -> bool {
         matches!(self.meta, MetaState::Pending(_))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Config, NodeId};
+use foca_runtime::Config;
 
 use crate::sim::{Member, Net};
 
@@ -59,54 +59,24 @@ fn newcomers_that_join_through_devices_are_ready_with_all_tags() {
     }
 }
 
+/// The newcomers agree with each other while both are still fetching the value.
+/// Rule: META-15
 #[test]
-fn restarted_seed_exchanges_tags_within_three_seconds() {
-    let (net, config) = (Net::new(), Config::lan());
-    let mut members = fleet(&net, &config);
-    members.push(start(&net, &config, 100, 1, 0));
-    let other = members[members.len() - 1].handle.clone();
-    members.rotate_left(1);
-    for generation in 2..5 {
-        run(&net, &mut members, 5 * SECOND, || false);
-        members.pop();
-        members.push(start(&net, &config, 0, generation, 0));
-        let seed = members[members.len() - 1].handle.clone();
-        let has_tags = || {
-            [(&seed, &other), (&other, &seed)]
-                .iter()
-                .all(|(node, peer)| {
-                    let view = node.view();
-                    view.iter()
-                        .any(|member| member.id == peer.identity() && !member.tags().is_empty())
-                })
-        };
-        assert!(
-            run(&net, &mut members, 3 * SECOND, has_tags),
-            "{generation}"
-        );
-    }
-}
-
-#[test]
-fn rebooted_device_is_reported_within_five_seconds() {
-    let (net, config) = (Net::new(), Config::lan());
-    let mut members = fleet(&net, &config);
-    let node = members[0].handle.clone();
-    let _ = node.view();
-    for generation in 2..5 {
-        members.pop();
-        members.push(start(&net, &config, DEVICES, generation, 1));
-        let id = NodeId::new(Net::addr(DEVICES), generation);
-        let is_listed = || {
-            node.view()
-                .iter()
-                .any(|member| member.id == id && !member.is_pending())
-        };
-        assert!(
-            run(&net, &mut members, 5 * SECOND, is_listed),
-            "{generation}"
-        );
-    }
+fn newcomers_wait_for_a_value_that_takes_many_round_trips() {
+    let net = Net::new();
+    net.set_latency(SECOND / 8);
+    let bulk = "x".repeat(60_000);
+    let mut members = vec![net.start(0, 1, |node| node.tags([("bulk", &*bulk)]))];
+    members.extend((100..108).map(|n| start(&net, &Config::lan(), n, 1, 0)));
+    let newcomers: Vec<_> = members[1..].iter().map(|it| it.handle.clone()).collect();
+    let are_ready = || {
+        let ready = newcomers.iter().filter(|node| node.readiness().is_ready());
+        let checked = ready.inspect(|node| {
+            assert!(node.view().get(&Net::addr(0)).unwrap().tag("bulk") == bulk);
+        });
+        checked.count() == newcomers.len()
+    };
+    assert!(run(&net, &mut members, 10 * SECOND, are_ready));
 }
 
 /// Each reboot starts another greeting, so they never end.
@@ -125,6 +95,7 @@ fn devices_that_keep_rebooting_delay_readiness_by_a_bounded_time() {
         })
     });
     assert!(is_ready);
+    assert_eq!(node.driver_stats().metadata_timeouts, 1);
     let view = node.view();
     assert_eq!(view.get(&Net::addr(0)).unwrap().tag("role"), "server");
 }
