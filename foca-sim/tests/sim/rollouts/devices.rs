@@ -96,6 +96,15 @@ fn measure(devices: u16, random_seed: u64) -> [Duration; 3] {
 }
 
 #[test]
+fn restarted_seed_is_known_within_three_seconds_and_a_reboot_within_five() {
+    for random_seed in 0..5 {
+        let [_, restart, reboot] = measure(50, random_seed);
+        assert!(restart <= 3 * SECOND, "seed {random_seed}: {restart:?}");
+        assert!(reboot <= 5 * SECOND, "seed {random_seed}: {reboot:?}");
+    }
+}
+
+#[test]
 #[ignore = "prints the figures of docs/PERFORMANCE.md"]
 fn measure_times() {
     for (devices, runs) in [(50, 21), (1_000, 3)] {

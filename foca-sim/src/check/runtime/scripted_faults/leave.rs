@@ -35,7 +35,7 @@ pub(super) fn wave(run: &mut Run<'_>) {
             })
     });
     let failed = &run.workload.failed_leaves;
-    if !is_delivered || !failed.is_empty() && !is_merging {
+    if !is_delivered || (!failed.is_empty() && !is_merging) {
         let seen = format!("all events delivered: {is_delivered}; failed leaves: {failed:?}");
         run.cluster.violate(Invariant::Flush, seen);
     }
