@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn relayed_peers_are_named() {
-        let info = r#"{"addr":"10.0.0.1:7946","name":"db1","cluster":"","version":"0.1.8","started":0,
+        let info = r#"{"addr":"10.0.0.1:7946","name":"db1","cluster":"","version":"0.1.9","started":0,
             "members":{"alive":4,"suspect":0,"down":0,"left":0},"view":"0","stalled":0,
             "relayed":[{"addr":"10.0.0.2:7946","name":"db\n2"},{"addr":"10.0.0.3:7946","name":""}]}"#;
         let info = describe(&parse(info).expect("valid"), 9.0);

@@ -3,9 +3,9 @@
 use foca_core::Config;
 use serde_json::Value;
 
-const LATEST: &str = include_str!("settings/982e5914.json");
+const LATEST: &str = include_str!("settings/d79a4ebe.json");
 
-const RELEASES: [&str; 10] = [
+const RELEASES: [&str; 11] = [
     include_str!("settings/52e86ea.json"),
     include_str!("settings/4434260.json"),
     include_str!("settings/e907e2d.json"),
@@ -15,6 +15,7 @@ const RELEASES: [&str; 10] = [
     include_str!("settings/f4034b84.json"),
     include_str!("settings/585a2ea1.json"),
     include_str!("settings/0856805f.json"),
+    include_str!("settings/982e5914.json"),
     LATEST,
 ];
 
