@@ -124,6 +124,7 @@ impl<I: Identity> Events<I> {
             let to = new.id.clone();
             self.push(Event::Renamed { from, to }, events_max);
         }
+
         let mut push = |event: fn(I) -> Event<I>| {
             if was.is_none() {
                 info!(member = ?new.id, "member up");

@@ -162,6 +162,7 @@ impl SealedEnvelope {
             .split_first_chunk::<PREFIX_BYTES>()
             .ok_or(Reject::TooShort)?;
         let [_, _, _, i0, i1, i2, i3, m0, m1, m2, m3, ..] = *prefix;
+
         let entry = self
             .keyring
             .find(KeyId(u32::from_be_bytes([i0, i1, i2, i3])))
@@ -172,6 +173,8 @@ impl SealedEnvelope {
             .key
             .open(prefix, &mut self.opened, tag)
             .ok_or(Reject::Forged)?;
+
+        // The minute can be trusted only now that the datagram is authenticated.
         let sealed_at = u32::from_be_bytes([m0, m1, m2, m3]);
         let behind = self.minute.observe(self.now, sealed_at);
         // Replays add no risk while anyone can send plaintext, and peers that send plaintext do not
@@ -185,6 +188,7 @@ impl SealedEnvelope {
             }
             entry.usage.count(self.now);
         }
+
         Ok(Opened {
             payload: &self.opened,
             is_old,

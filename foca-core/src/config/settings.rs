@@ -381,6 +381,7 @@ impl Settings {
         let rate_min = self.datagram_bytes_max.max(BYTES_PER_SECOND_MIN);
         let rate_max = self.bytes_per_second_max.map(|max| max.get() as usize);
         let retry = self.lonely_retry_min..=self.lonely_retry_max;
+
         Some(match () {
             () if !(64..=65_507).contains(&self.datagram_bytes_max) => E::DatagramBytes,
             () if is_zero(self.probe_rtt) => E::ProbeRtt,

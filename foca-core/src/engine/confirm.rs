@@ -78,6 +78,7 @@ impl<T: Types> Machine<T> {
         let Some(slot) = self.find_unresponsive(confirmation) else {
             return false;
         };
+
         let pause = self.round_pause(now, check, slot);
         if self
             .outbox
@@ -88,6 +89,7 @@ impl<T: Types> Machine<T> {
             confirmation.next_round = now + pause;
             return true;
         }
+
         let relays = self.count_relays(&confirmation.ping);
         loop {
             match confirmation.next(now, check, pause, relays) {

@@ -109,6 +109,7 @@ impl<T: Types> Machine<T> {
                 .discovery
                 .next_sample_len(departed, &mut self.random),
         };
+
         let mut left = sample_len.unwrap_or(1);
         let mut latest = None;
         let mut latest_expiry = Instant::ZERO;
@@ -116,6 +117,7 @@ impl<T: Types> Machine<T> {
         // The extra attempts make the turn skip older failures, so those are drawn at random.
         let is_first_recent = self.has_failed_recently(now, *drawn.peek()?);
         let is_in_turn = is_extra || (sample_len.is_none() && is_first_recent);
+
         // More iterator adapters would take more flash.
         for mut slot in drawn {
             if is_in_turn {

@@ -120,9 +120,12 @@ impl<T: Types> Machine<T> {
             self.stats.datagrams_withheld += 1;
             return None;
         }
+
         let EnvelopeBytes { prefix, suffix } = self.addressing.envelope_bytes(Wire::Native);
         let end = self.config.datagram_bytes_max.min(out.len());
         let payload = out.get_mut(prefix..end.checked_sub(suffix)?)?;
+
+        // The header has the layout of a `Compare`, whose tokens verify addresses here too.
         let nonce = self.addressing.token(now, to.addr());
         let header = Header {
             src: self.local.id(),
@@ -133,11 +136,13 @@ impl<T: Types> Machine<T> {
         let src = self.local.encoded();
         let header = native::encode_header(&self.addressing.codec, &header, src, payload)?;
         *payload.first_mut()? = EXTENSION;
+
         let room = payload.get_mut(header..)?;
         let content = write(&self.addressing.codec, room).min(room.len());
         if content == 0 {
             return None;
         }
+
         let len = prefix + header + content + suffix;
         self.gossip.on_sent(now, &self.config, len);
         self.detector.last_request = None;

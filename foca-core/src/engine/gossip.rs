@@ -19,6 +19,7 @@ impl<T: Types> Machine<T> {
         if has_left && self.continue_leave(now) {
             return;
         }
+
         let needs_gossip_round = self.needs_gossip_round();
         if needs_gossip_round {
             let allowed = self.gossip.updates_allowed_at(now, &self.config);
@@ -28,6 +29,7 @@ impl<T: Types> Machine<T> {
                 return;
             }
         }
+
         self.gossip.has_backlog &= !self.gossip.broadcasts.is_empty();
         let has_backlog = self.gossip.has_backlog;
         let every = match self.members.pace().gossip {
@@ -37,9 +39,13 @@ impl<T: Types> Machine<T> {
             Some(every) => every,
         };
         self.schedule_gossip(now + every);
+
+        // A round with nothing to send is the last, so that an idle member wakes only for its
+        // probes.
         if !needs_gossip_round {
             return self.schedule.stop(Timer::Gossip);
         }
+
         let task = self.config.periodic_gossip;
         let wanted = task.map_or(self.config.indirect_probes, |task| task.members);
         // Updates go first, because a backlog leaves no budget for piggybacking them.

@@ -83,12 +83,14 @@ impl<I: Identity> Inbox<I> {
         if is_extension && !has_extensions {
             return Err(Reject::Undecodable);
         }
+
         let mut rest = payload;
         let header: Header<I> = match wire {
             Wire::Native => native::decode_header(codec, (local.id(), local.encoded()), &mut rest),
             Wire::Foca2 => codec.decode_header(&mut rest),
         }
         .ok_or(Reject::Undecodable)?;
+
         if header.src.addr() == local.id().addr() {
             return Err(Reject::FromMyself);
         }
@@ -99,10 +101,13 @@ impl<I: Identity> Inbox<I> {
         if third_party.is_some_and(|party| party.addr() == local.id().addr()) {
             return Err(Reject::NamesMyself);
         }
+
         if is_extension {
             self.extended = Extended::Content;
             return Ok((header, rest));
         }
+
+        // An ordinary datagram can show whether its sender supports extensions (EXT-5).
         if has_extensions {
             self.extended = extension_support(wire, &header.message, rest);
         }

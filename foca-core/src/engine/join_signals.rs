@@ -80,6 +80,7 @@ impl<T: Types> Machine<T> {
         if !matches!(reject, Reject::NotForMe | Reject::FromMyself) {
             return Err(reject);
         }
+
         let EnvelopeBytes { prefix, suffix } = self.addressing.envelope_bytes(wire);
         let datagram_bytes = prefix + payload.len() + suffix;
         let header = self.decode_header(wire, &mut payload);
@@ -88,6 +89,8 @@ impl<T: Types> Machine<T> {
             return Err(reject);
         };
         let to = header.dst.addr().clone();
+
+        // Our own `Announce` has come back, so `to` leads to this node.
         if reject == Reject::FromMyself {
             // `Wire::Foca2` has no nonce to check.
             let is_ours = wire == Wire::Foca2 || self.addressing.proves(now, &to, nonce);
@@ -97,6 +100,8 @@ impl<T: Types> Machine<T> {
             self.signal(JoinSignal::Looped { to });
             return Ok(());
         }
+
+        // Redirect the joiner to the address that we advertise. Only `Wire::Native` can do that.
         let from = header.src.clone();
         self.signal(JoinSignal::Misaddressed { from, to });
         if wire == Wire::Foca2 || self.config.wire() == Wire::Foca2 {

@@ -23,6 +23,7 @@ impl<T: Types> Machine<T> {
         let Some(tolerance) = self.config.tolerated_pause() else {
             return false;
         };
+
         let period = self.config.probe_period;
         let final_interval = tolerance.min(period) / FINAL_PINGS;
         let (pings_left, wait) = match self.members.suspicions.tolerance(slot) {
@@ -50,6 +51,7 @@ impl<T: Types> Machine<T> {
                 )
             }
         };
+
         self.members
             .suspicions
             .set_tolerance(slot, Tolerance::Running { pings_left });

@@ -24,8 +24,12 @@ impl<T: Types> Machine<T> {
         let Some(slot) = self.members.find_active(&target) else {
             return;
         };
+
+        // No process listens there, so this is not a pause to be tolerated.
         self.waive_tolerance(slot, now);
         self.detector.on_port_unreachable(&target);
+
+        // If the datagram was a ping that we are waiting on, no ack will come.
         if let Some(number) = datagram.ping_number {
             if self
                 .detector
@@ -42,6 +46,7 @@ impl<T: Types> Machine<T> {
                 return self.end_wait(now, &target, next_probe);
             }
         }
+
         // If the target is suspected, or we are relaying a probe to it, a peer is already
         // confirming it. One crash must not make every member start a confirmation.
         let Member {

@@ -44,6 +44,7 @@ impl<T: Types> Machine<T> {
         let behind = self.is_behind(slot, &header).then(|| header.src.clone());
         let src = header.src;
         let limit = self.reply_size(slot, datagram_bytes);
+
         match header.message {
             Message::Ping { number } => {
                 self.reply(now, slot, src, Message::Ack { number }, limit);
@@ -97,6 +98,8 @@ impl<T: Types> Machine<T> {
             }
             Message::Differences { .. } | Message::Gossip | Message::Broadcast => {}
         }
+
+        // A sender with an outdated incarnation gets its record, so that it can catch up.
         if let Some(behind) = behind.filter(|_| !self.local.has_stopped()) {
             self.send_current_record(now, slot, behind);
         }
@@ -196,6 +199,7 @@ impl<T: Types> Machine<T> {
         if !self.may_reply(now, slot, COST_HIGH) {
             return;
         }
+
         if self.members[slot].is_verified {
             if self.has_join_signals() {
                 self.signal(JoinSignal::Announced { from: to.clone() });
@@ -211,10 +215,12 @@ impl<T: Types> Machine<T> {
             self.outbox.push(handle_announce, self.config.outbox_max);
             return;
         }
+
         let bytes_max = datagram_bytes * AMPLIFICATION_FACTOR;
         if wire == Wire::Native && self.config.wire() == Wire::Native {
             return self.send_challenge(now, to, nonce, bytes_max);
         }
+
         // `Wire::Foca2` can echo only one byte, the probe number, so the `Ack` serves as weak
         // address validation.
         let number = self.addressing.token(now, to.addr()) & 0xff;
@@ -223,6 +229,7 @@ impl<T: Types> Machine<T> {
             self.send(to, Message::Ping { number }, limit);
             return;
         }
+
         // The `Feed` and the `Ping` share the amplification budget.
         let ping_bytes = datagram_bytes + PING_BYTES_MORE;
         let limit = SizeLimit::Bytes(bytes_max.saturating_sub(ping_bytes));

@@ -47,6 +47,7 @@ impl<T: Types> Machine<T> {
         if cfg!(foca_small) {
             return;
         }
+
         let requests = self.requests();
         let applied = self.apply_sync_records(now, slot);
         // The records may have made this node defunct, and `Wire::Foca2` cannot encode a response.
@@ -57,6 +58,7 @@ impl<T: Types> Machine<T> {
             self.stats.comparisons_limited += 1;
             return;
         }
+
         let quick = is_quick(&requests);
         let can_serve =
             self.has_anti_entropy() && (quick || self.sync.budget.available(now.as_micros()) > 0);
@@ -65,6 +67,7 @@ impl<T: Types> Machine<T> {
         if (quick || !can_serve) && !self.may_reply(now, slot, COST_LOW) {
             return;
         }
+
         let mut response = Response {
             flags: self.full_flag(now),
             applied,
@@ -147,6 +150,7 @@ impl<T: Types> Machine<T> {
         let mut flags = response.flags;
         let mut applied = response.applied;
         let mut requests = &response.requests[..];
+
         if !is_quick(requests) && self.sync.budget.available(now.as_micros()) == 0 {
             // Responses sent since this one was queued have exhausted the budget.
             self.stats.comparisons_limited += 1;
@@ -163,9 +167,11 @@ impl<T: Types> Machine<T> {
             flags |= BUSY;
             requests = &[];
         }
+
         let mut writer = Writer::new(out);
         writer.u8(flags)?;
         writer.bytes(&applied.to_be_bytes())?;
+
         for request in requests {
             let view = self.members.view();
             let is_written = match request {

@@ -92,6 +92,7 @@ impl FlapDamping {
             });
             return false;
         };
+
         let known = &mut self.list[index];
         if known.is_suppressed(now) || now < known.counted + burst {
             return false;
@@ -102,6 +103,7 @@ impl FlapDamping {
         if known.forgiven_at <= tolerated {
             return false;
         }
+
         let count = |matches: fn(&Flapping, Instant) -> bool| {
             let list = self.list.iter();
             list.filter(|known| matches(known, now)).count()
@@ -113,6 +115,7 @@ impl FlapDamping {
             self.skipped += 1;
             return false;
         }
+
         self.suppressed += 1;
         let known = &mut self.list[index];
         known.suppressed_until = Some(now + damping.out);

@@ -71,6 +71,7 @@ impl<I: Identity> Members<I> {
         if member.id.generation() != was.id.generation() || member.state == State::Left {
             return damping.forget(slot);
         }
+
         let has_refuted = member.incarnation > was.incarnation
             && !matches!(source, Source::Restored)
             && Order::for_identity(config, &member.id) == Order::Greater;
@@ -79,6 +80,7 @@ impl<I: Identity> Members<I> {
         if !has_refuted || !damping.on_refutation(now, slot, settings, burst, active) {
             return;
         }
+
         info!(?member, "damped");
         if member.state.is_active() {
             let down = Member {
@@ -87,6 +89,8 @@ impl<I: Identity> Members<I> {
             };
             self.replace(context, slot, down, Source::Detected);
         }
+
+        // The tombstone's lifetime starts when the suppression ends.
         if let Some(after) = config.forget_after {
             let end = now + settings.out;
             self.deadlines.set_memory(slot, end + after);

@@ -249,6 +249,8 @@ pub(crate) fn write_members<'a, I: Identity + 'a, C: Codec<I>>(
             }
             written = (written.0 + 1, body.len());
         }
+
+        // The header's length is known only now, so move the records up to it.
         let (count, len) = written;
         let mut head = Writer::new(out);
         head.u8(tag::MEMBERS)?;
