@@ -134,11 +134,13 @@ impl<I: Identity> Flush<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
+        // Each pass covers the peers that have not acknowledged everything yet.
         if self.queue.is_empty() {
             let lagging = peers(foca).filter(|id| self.lags(id, replica, events));
             self.queue = lagging.cloned().collect();
             self.waiting = self.queue.iter().map(|id| id.addr().clone()).collect();
         }
+
         // After a recent join the member list may be incomplete, so that events miss some members.
         let may_miss_peers = foca.status() == Status::Joined
             && foca.pace().reconciliation.is_some()
@@ -151,6 +153,7 @@ impl<I: Identity> Flush<I> {
             self.due = Instant::MAX;
             return;
         }
+
         let datagrams_per_peer = 1 + replica.local_items.len() / ITEMS_PER_DATAGRAM;
         let batch = DATAGRAMS_PER_BATCH.div_ceil(datagrams_per_peer);
         for id in self.queue.split_off(self.queue.len().saturating_sub(batch)) {
@@ -160,6 +163,8 @@ impl<I: Identity> Flush<I> {
                 None => foca.greet(now, &id),
             }
         }
+
+        // After a pass, leave time for its acknowledgements to arrive.
         let pause = match self.queue.is_empty() {
             true => BATCH_INTERVAL.max(foca.config().probe_rtt / RETRIES_PER_RTT),
             false => BATCH_INTERVAL,

@@ -314,6 +314,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
         if fragment.bytes.len() == fragment.total {
             return Some(fragment.to_content(fragment.bytes));
         }
+
         let pull = self.all.get_mut(&key)?;
         if pull.partial.is_none() {
             let is_late = pull.stage != Stage::InFlight;
@@ -326,6 +327,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
                 self.queue.push_front(key);
             }
         }
+
         let base = fragment.base.unwrap_or(0);
         let is_same = |partial: &&mut Box<Partial<I>>| {
             partial.owner == fragment.owner
@@ -352,6 +354,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
                 requested_offset: 0,
             }));
         }
+
         let partial = pull.partial.as_mut()?;
         if partial.insert(fragment.offset, fragment.bytes) {
             pull.attempts = 0;
@@ -359,6 +362,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
         if partial.bytes.len() == partial.total {
             return Some(fragment.to_content(&take(&mut partial.bytes)));
         }
+
         // Request more after the last datagram of a response, even if earlier ones were lost, or
         // after a fragment of another version.
         let end = fragment.offset + fragment.bytes.len();
@@ -384,6 +388,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
             .filter(|(_, pull)| pull.due <= now)
             .map(|(key, _)| *key)
             .collect();
+
         for key in due {
             let Some(pull) = self.all.get_mut(&key) else {
                 continue;
@@ -408,6 +413,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
             }
             self.enqueue(key);
         }
+
         let due = self.all.values().map(|pull| pull.due);
         self.next = due.min().unwrap_or(Instant::MAX);
         has_abandoned

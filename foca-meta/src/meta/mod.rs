@@ -155,21 +155,26 @@ impl<I: Identity> Meta<I> {
             return;
         };
         self.refresh(now, foca);
+
         let Some((clock, entries)) = read(foca.codec(), &extension.content) else {
             self.replica.stats.datagrams_malformed += 1;
             self.malformed_sender = Some(extension.from);
             return;
         };
+
         let from = Peer {
             id: extension.from,
             echo: extension.nonce,
             room: extension.room,
             supports_patches: entries.iter().any(Entry::shows_patch_support),
         };
+
+        // The peer's clock is still far ahead. A wrong sum makes it respond again (EVENT-1).
         if self.events.log.observe_clock(clock) {
             self.outbox
                 .push(&from, Message::Check(self.replica.local_key));
         }
+
         let store = &mut self.replica.store;
         // A value that came through an older relay does not tell.
         if from.supports_patches && !store.all_support_patches() {
@@ -178,10 +183,13 @@ impl<I: Identity> Meta<I> {
         if root_digest(&entries).is_some_and(|root| root == store.sum(Range::ALL)) {
             self.last_in_sync = Some(now);
         }
+
         report_unlisted(&from, &entries, store, &mut self.outbox);
         for entry in entries {
             self.handle_entry(now, &from, entry, foca);
         }
+
+        // The entries may have completed work that other work was waiting for.
         self.queries.send_due(now, &mut self.outbox, foca);
         let replica = &mut self.replica;
         self.values.publish_due(now, replica);

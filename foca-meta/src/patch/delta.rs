@@ -27,6 +27,7 @@ pub(super) fn encode(old: &[u8], new: &[u8]) -> Vec<u8> {
             blocks[slot] = offset;
         }
     }
+
     let mut delta = Vec::new();
     // Where the latest copy ended, in each string.
     let (mut old_end, mut new_end) = (0, 0);
@@ -42,6 +43,8 @@ pub(super) fn encode(old: &[u8], new: &[u8]) -> Vec<u8> {
             at += 1;
             continue;
         }
+
+        // A match is found at the start of a block, but may begin earlier.
         let before = common(old[..from].iter().rev(), new[new_end..at].iter().rev());
         push_bytes(&mut delta, &new[new_end..at - before]);
         push_varint(&mut delta, from - before);
@@ -49,6 +52,7 @@ pub(super) fn encode(old: &[u8], new: &[u8]) -> Vec<u8> {
         at += len;
         (old_end, new_end) = (from + len, at);
     }
+
     push_bytes(&mut delta, &new[new_end..]);
     delta
 }

@@ -203,6 +203,8 @@ impl<I: Identity> ResponseCache<I> {
     pub(super) fn sweep(&mut self, now: Instant) {
         let is_full = self.usage.bytes > CACHE_BYTES_MAX / 4 * 3;
         let average = self.usage.bytes / self.callers.len().max(1);
+
+        // The totals are counted anew from the entries that stay.
         self.usage = Usage::default();
         self.contenders = 0;
         self.open_callers = 0;
@@ -211,6 +213,7 @@ impl<I: Identity> ResponseCache<I> {
             self.contenders += usize::from(contends);
             self.open_callers += usize::from(caller.usage.open > 0);
             let must_shrink = contends || is_full && caller.usage.bytes >= average;
+
             caller.usage = Usage::CALLER;
             caller.slow = 0;
             caller.entries.retain(|number, entry| {
@@ -223,6 +226,7 @@ impl<I: Identity> ResponseCache<I> {
                     self.expired.insert(addr, *number);
                     return false;
                 }
+
                 if entry.response == Response::Pending && entry.received_at + SLOW_TIME <= now {
                     caller.slow += 1;
                 }
@@ -230,11 +234,13 @@ impl<I: Identity> ResponseCache<I> {
                 caller.usage.exchange(Usage::default(), usage);
                 true
             });
+
             if !caller.entries.is_empty() {
                 self.usage.exchange(Usage::default(), caller.usage);
             }
             !caller.entries.is_empty()
         });
+
         self.sweep_at = match self.callers.is_empty() {
             true => Instant::MAX,
             false => now + SWEEP_INTERVAL,

@@ -122,14 +122,17 @@ impl<I: Identity> IncomingQueries<I> {
                 Reply::Retry
             });
         }
+
         // A ping has no effect, so a duplicate is harmless and nothing has to be remembered.
         if query.name == PING_QUERY {
             return Some(Reply::Decline);
         }
+
         self.cache.add_caller(now, from);
         if is_cached {
             return Some(Reply::Cached);
         }
+
         // The sender has reused a number, and would take any response to the earlier query for the
         // response to this one. So neither query gets one.
         if self.cache.set(addr, number, None).is_some() {
@@ -140,6 +143,7 @@ impl<I: Identity> IncomingQueries<I> {
             self.stale += 1;
             return None;
         }
+
         // A local query is not retransmitted, and slow handlers must not block `foca-agent ping`.
         let is_exempt = is_local || is_reserved(query.name);
         let within = Duration::from_millis(query.millis.into()).min(QUERY_TIME_MAX);
@@ -147,6 +151,7 @@ impl<I: Identity> IncomingQueries<I> {
             self.on_refusal(now, addr, refusal);
             return Some(Reply::Refuse);
         }
+
         let entry = Entry {
             digest,
             deadline: now + within,

@@ -85,6 +85,7 @@ impl<I: Identity> OutgoingQueries<I> {
         timeout: Duration,
         local: &I,
     ) -> Result<u32, QueryError> {
+        // A blocked peer must leave room for the others, and pings have room beyond the limit.
         let queue = self.peers.get(to.addr()).filter(|_| !is_reserved(name));
         let is_blocked = queue.is_some_and(|queue| queue.is_busy() || queue.is_withheld);
         let limit = match name {
@@ -96,6 +97,8 @@ impl<I: Identity> OutgoingQueries<I> {
             self.rejected += 1;
             return Err(QueryError::TooMany);
         }
+
+        // The ticket selects the lane. Names without room for a lane of their own share one.
         let id = self.next_id;
         self.next_id = id.wrapping_add(1);
         let mut ticket = Ticket {
@@ -108,6 +111,7 @@ impl<I: Identity> OutgoingQueries<I> {
             ticket.name_hash = OTHER_NAMES;
             self.shared += u64::from(to != local);
         }
+
         let state = match to == local {
             true => State::Accepted,
             false => State::Waiting,
@@ -123,9 +127,12 @@ impl<I: Identity> OutgoingQueries<I> {
             due: ticket.deadline,
             backoff: QUERY_BACKOFF_MIN,
         };
+
         self.timers.insert((query.due, id));
         self.pending.insert(id, query);
         self.update_queue(id, |queue| queue.insert(ticket, state));
+
+        // Reserved queries wait in no lane.
         if state == State::Waiting && is_reserved(name) {
             match name {
                 PING_QUERY => self.pacer.pings.push_front(id),

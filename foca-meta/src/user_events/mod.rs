@@ -301,6 +301,9 @@ impl<I: Identity> UserEvents<I> {
         if !self.log.is_plausible(time) || replica.store.any(key).is_some() {
             return;
         }
+
+        // An event that precedes an evicted one may be a duplicate, or one that our previous
+        // process handled. It is accepted only if it is provably neither (EVENT-9).
         let boot_time = self.boot_time(now);
         let age = Duration::from_millis(event.age.into());
         let is_before_start = age > self.start.uptime(boot_time);
@@ -315,6 +318,8 @@ impl<I: Identity> UserEvents<I> {
         {
             return evicted.reject(key);
         }
+
+        // Members that were apart have met, so their histories are merging (EVENT-2).
         if let Some(first) = self.log.first()
             && let Some(first_age) = age_of(first.1, &replica.store, boot_time)
             && are_from_separate_histories((order, age), (first, first_age))
@@ -328,6 +333,7 @@ impl<I: Identity> UserEvents<I> {
             }
             self.merging_until = now + SPREAD_MAX;
         }
+
         replica.stats.events_learnt += 1;
         let bytes: Arc<[u8]> = event.bytes.into();
         let mut item = replica.store.item(key, from.clone(), time, bytes.clone());
@@ -339,6 +345,7 @@ impl<I: Identity> UserEvents<I> {
         replica.show(now, key);
         self.log.remember(time, key);
         self.evict(now, replica, foca.codec());
+
         if !is_before_start {
             self.log.deliver(now, key, UserEvent { from, time, bytes });
         }

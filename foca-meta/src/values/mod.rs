@@ -236,6 +236,7 @@ impl<I: Identity> Values<I> {
         let member = foca.member(owner.addr());
         let is_active = member.is_some_and(|member| member.id == owner && member.state.is_active());
         let is_listed = member.is_some_and(|member| member.id.generation() >= owner.generation());
+
         // A late or duplicated response must not disturb the pull of a later version.
         let is_repeat = |known: &&Item<I>| known.owner == owner && known.version >= version;
         let known = store.any(key).filter(is_repeat);
@@ -243,6 +244,7 @@ impl<I: Identity> Values<I> {
         if is_late || is_useless_patch(&fragment, store.any(key)) {
             return;
         }
+
         let is_stale = store.any(key).is_some_and(|known| {
             known.owner.generation() >= owner.generation()
                 && (known.owner != owner || known.version > version)
@@ -252,6 +254,7 @@ impl<I: Identity> Values<I> {
             pulls.remove(key);
             return;
         }
+
         if !replica.admit(key, fragment.total) {
             return;
         }
@@ -265,6 +268,7 @@ impl<I: Identity> Values<I> {
         let Some(mut item) = replica.decode(key, content, from, is_gossip) else {
             return;
         };
+
         let Replica { store, pulls, .. } = replica;
         match store.any(key).filter(|known| known.owner == owner) {
             Some(known) if (known.version, known.digest) >= (version, item.digest) => return,
@@ -275,12 +279,14 @@ impl<I: Identity> Values<I> {
         if let Some(pull) = pull.filter(|pull| pull.announced > version && from.supports_patches) {
             pulls.add_announced(key, pull.announced, from, is_gossip);
         }
+
         // Values that wait for their owners would bypass the limit, and enter the queue together.
         if !is_gossip && (!is_active || replica.gossip.len() > REPAIR_GOSSIP_QUEUE_MAX) {
             item.rounds_left = 0;
         }
         replica.stats.values_learnt += 1;
         store.insert(key, item);
+
         if is_active {
             self.changes.insert(owner.addr().clone());
             replica.show(now, key);

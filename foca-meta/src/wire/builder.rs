@@ -217,9 +217,13 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
             let is_written = writer.whole(|writer| write_event(writer, self.codec, item, age));
             return (!is_written).then_some(unsent);
         }
+
         if base > 0 && base >= item.version {
             return None;
         }
+
+        // Continue with the version that this peer is fetching, even if we have a later one
+        // (META-10).
         let to = self.to.id.addr();
         let base = self.to.supports_patches.then_some(base);
         let started = self.patches.transfer(to, key).filter(|content| {
@@ -231,6 +235,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         let content = started
             .cloned()
             .unwrap_or_else(|| self.patches.content(key, item, base));
+
         let total = content.bytes.len();
         // Start over if the content has shrunk since the request.
         let mut offset = if offset < total { offset } else { 0 };
@@ -241,6 +246,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         if !is_written || offset == total {
             return (!is_written).then_some(unsent);
         }
+
         let base = content.base.unwrap_or(0);
         if !is_started {
             self.patches.start_transfer(to, key, content);

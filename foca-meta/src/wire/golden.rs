@@ -88,6 +88,7 @@ fn entries_match_the_specification() {
     let key = 2 << 32;
     let request = [4, 0, 0, 0, 7, 0, 0, 0, 0, 0xAC, 2];
     let addr = [0, 127, 0, 0, 1, 0xC0, 0x3E];
+
     let expected: [(Message, Vec<u8>); 8] = [
         (Message::RootDigest, [0, 0, 0, 0, 2, 4, 6, 8].into()),
         (Message::Describe(pair), {
@@ -117,6 +118,7 @@ fn entries_match_the_specification() {
             [&[6][..], &addr, &[9, 0xAC, 2, 2], b"go"].concat(),
         ),
     ];
+
     for (message, bytes) in expected {
         let (written, rest) = build(&store, &[message], 100);
         assert_eq!(
@@ -135,6 +137,7 @@ fn entries_match_the_specification() {
             "{message:?}"
         );
     }
+
     assert_eq!(read::<SocketAddr, _>(&PostcardCodec, &[1, 9]), None);
 }
 
@@ -147,6 +150,7 @@ fn patches_match_the_specification() {
     let mut patches = Patches::new(usize::MAX);
     let old = item(4, b"a long value, version 4", false);
     patches.record(key, &old, store.get(key).expect("stored"));
+
     let mut to = Peer::unsolicited(owner(1));
     let mut respond = |base: Option<u32>| {
         to.supports_patches = base.is_some();
@@ -164,12 +168,14 @@ fn patches_match_the_specification() {
         let len = builder.write(&mut [Message::Send(want(key, 0, base), 1)].into(), &mut out);
         out[..len].to_vec()
     };
+
     let value = [5, 0, 127, 0, 0, 1, 0xC0, 0x3E, 5];
     let patch = [1, 2, 3, 4, 5, 0, 0, 22, 1, b'5'];
     assert_eq!(
         respond(Some(4)),
         [&[0, 9, 130, 23, 4][..], &value, &[10, 0, 10], &patch].concat()
     );
+
     let whole = [
         &[0, 9, 130, 36, 0][..],
         &value,
@@ -181,6 +187,7 @@ fn patches_match_the_specification() {
         whole.concat(),
         "no delta leads from version 3"
     );
+
     assert_eq!(respond(Some(5)), [], "the peer is up to date");
     let plain = [
         &[0, 9][..],
