@@ -132,6 +132,7 @@ impl<A: Ord + Clone + Hash> Medium<A> {
                 return Err(DropReason::Lost);
             }
         }
+
         if self.is_blocked(from, to) {
             return Err(DropReason::Blocked);
         }
@@ -139,6 +140,7 @@ impl<A: Ord + Clone + Hash> Medium<A> {
         if link.hops >= ttl {
             return Err(DropReason::Expired);
         }
+
         let fate = link.draw(dice);
         let bursts = link.bursts;
         if let Some(bursts) = bursts
@@ -152,6 +154,7 @@ impl<A: Ord + Clone + Hash> Medium<A> {
         {
             return Err(DropReason::Lost);
         }
+
         Ok((departure, fate))
     }
 

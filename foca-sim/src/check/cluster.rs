@@ -166,6 +166,7 @@ impl<'a> Cluster<'a> {
         if self.network.machine(&addr).is_some() {
             return;
         }
+
         self.processes_started += 1;
         let process = Process {
             addr,
@@ -174,6 +175,7 @@ impl<'a> Cluster<'a> {
         let runs = self.runs.entry(addr).or_default();
         let mutation = (self.mutate)(addr, *runs);
         *runs += 1;
+
         let setup = Setup {
             identity: id,
             config: self.config_of(self.processes_started),
@@ -185,12 +187,14 @@ impl<'a> Cluster<'a> {
         let mut foca = Foca::new(setup, self.network.now()).expect("every identity fits");
         foca.enable_port_unreachable();
         let mut node = TracedNode::new(foca, process, self.trace.clone(), mutation);
+
         let now = self.network.now();
         self.trace
             .write(now, TraceEvent::IdentityAcquired { process, id });
         if !saved.is_empty() {
             node.with(now, |foca, now| foca.restore(now, saved));
         }
+
         self.network.insert(addr, node);
         self.announce(addr, SEEDS);
     }

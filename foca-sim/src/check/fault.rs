@@ -161,6 +161,7 @@ impl fmt::Display for Described<'_> {
         let any = |who: u16| who % nodes;
         let one = non_seed;
         let list = |group: Group| group.list(*nodes);
+
         let text = match **fault {
             Fault::Crash { who } => format!("{} crashes permanently", one(who, *nodes)),
             Fault::Restart { who, life, saved } => {

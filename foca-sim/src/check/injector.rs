@@ -48,6 +48,7 @@ impl FaultInjector {
             self.process_faults
                 .start(&mut cluster.network, index, addr, fault);
         };
+
         match planned.fault {
             Fault::Crash { who } => {
                 cluster.crash(cluster.addr_of(non_seed(who, nodes)));
@@ -112,6 +113,7 @@ impl FaultInjector {
             let node = cluster.network.machine(&addr);
             node.is_some_and(|node| !node.is_active())
         };
+
         match planned.fault {
             Fault::Restart { who, .. } => {
                 if let Some(restart) = self.pending_restarts.remove(&(who % nodes)) {

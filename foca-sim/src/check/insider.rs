@@ -65,6 +65,7 @@ impl Forger<'_> {
         let kind = [8, 8, 0, 7, 10, 12, 12, 13, 2, 5, 14, 15][self.rng.below(12) as usize];
         // A random kind makes a valid datagram only if the body happens to parse.
         let kind = if kind == 15 { self.byte() % 16 } else { kind };
+
         let mut bytes = vec![0; HEADER_BYTES];
         bytes.push(kind);
         let (source, incarnation) = self.random_member();
@@ -76,6 +77,7 @@ impl Forger<'_> {
             12 | 13 => bytes.extend(self.random_bytes::<8>()),
             _ => bytes.extend(self.random_bytes::<4>()),
         }
+
         match kind {
             0 | 7 | 8 => self.put_updates(&mut bytes),
             10 => {
@@ -91,6 +93,7 @@ impl Forger<'_> {
                 bytes.extend((0..length).map(|_| self.byte()).collect::<Vec<_>>());
             }
         }
+
         bytes.extend([0; TRAILER_BYTES]);
         CheckedEnvelope::default().seal(&mut bytes);
         bytes

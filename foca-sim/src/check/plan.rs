@@ -89,6 +89,7 @@ impl Plan {
         let mut rng = Dice::new(seed ^ DOMAIN);
         let features = draw_features(&mut rng);
         let on = |feature| features.contains(&feature) && !selection.without.contains(&feature);
+
         let usual = nodes_max.max(NODES_MIN);
         let (least, most) = if on(Feature::Crowds) {
             (usual, usual.saturating_mul(CROWD_TIMES))
@@ -102,6 +103,7 @@ impl Plan {
             .copied()
             .filter(|feature| on(*feature))
             .collect();
+
         let mut settings_rng = Dice::new(rng.below(u64::MAX));
         let config = draw_config(&mut settings_rng, nodes, &features);
         let mut link_rng = Dice::new(rng.below(u64::MAX));
@@ -110,6 +112,7 @@ impl Plan {
         let between_regions = config.probe_period * link_rng.below(15) as u32 / 100;
         let periods = 30 + rng.below(120) as u32;
         let calm_at = config.probe_period * periods;
+
         // Draw faults for disabled features too, so that disabling one does not change the others.
         let mut fault_rng = Dice::new(rng.below(u64::MAX));
         let count = 2 + rng.below(28) as usize;
@@ -118,6 +121,7 @@ impl Plan {
             .filter(|planned| on(planned.feature))
             .filter_map(|planned| keep(planned, selection.keep.as_ref()))
             .collect();
+
         Self {
             seed,
             nodes,
@@ -161,6 +165,7 @@ fn keep(planned: Planned, keep: Option<&BTreeMap<usize, u32>>) -> Option<Planned
     };
     let divisor = (*keep.get(&planned.index)?).max(1);
     let few = |count: u16| (u32::from(count) / divisor).max(1) as u16;
+
     let fault = match planned.fault {
         Fault::Jump { who, by } => Fault::Jump {
             who,
@@ -188,6 +193,7 @@ fn keep(planned: Planned, keep: Option<&BTreeMap<usize, u32>>) -> Option<Planned
         },
         other => other,
     };
+
     let lasts = planned.lasts / divisor;
     Some(Planned {
         fault,
@@ -229,6 +235,7 @@ fn kind_of(draws: &[u64; 5], period: Duration) -> (Feature, Fault) {
     };
     let life = [Life::Same, Life::Same, Life::Next, Life::First][(salt % 4) as usize];
     let saved = salt & 16 == 0;
+
     match kind % 22 {
         0 => (Feature::Crashes, Fault::Crash { who }),
         1 | 2 => (Feature::Restarts, Fault::Restart { who, life, saved }),

@@ -32,6 +32,7 @@ pub(crate) fn draw_config(
     } else {
         preset
     };
+
     let mut draws = [0; 16];
     draws.fill_with(|| rng.below(u64::MAX));
     let config = preset.with(|settings| {
@@ -44,6 +45,7 @@ pub(crate) fn draw_config(
         if migrates {
             settings.accept = Accept::Both;
         }
+
         if on.contains(&Feature::Settings) {
             vary(settings, &draws);
         }
@@ -54,6 +56,7 @@ pub(crate) fn draw_config(
                 members: 1,
             });
         }
+
         if on.contains(&Feature::Ceiling) {
             let rate_limit = 3_000 + (draws[8] % 20_000) as u32;
             settings.bytes_per_second_max = NonZeroU32::new(rate_limit);
@@ -77,6 +80,7 @@ fn vary(settings: &mut Settings, draws: &[u64; 16]) {
     let chance = |index: usize, one_in: u64| draws[index].is_multiple_of(one_in);
     let between =
         |index: usize, least: u64, most: u64| least + (draws[index] >> 8) % (most - least);
+
     if chance(0, 3) {
         settings.probe_rtt = settings.probe_period * between(0, 15, 80) as u32 / 100;
     }
@@ -121,6 +125,8 @@ pub(crate) fn draw_link(rng: &mut Dice, period: Duration, on: &BTreeSet<Feature>
     let jitter_mean = hundredth(3);
     let reordered_by = hundredth(30);
     let reordered = 1_000 + rng.below(200_000) as u32;
+
+    // Every value is drawn above, so that disabling one feature does not change the others.
     let mut link = Link::default();
     if on.contains(&Feature::Reordering) {
         link.latency = *link.latency.start()..=slowest;

@@ -124,6 +124,7 @@ impl TracedNode {
             };
             self.trace.write(at, began);
         }
+
         let mut events = 0;
         while let Some(event) = self.foca.poll_event() {
             events += 1;

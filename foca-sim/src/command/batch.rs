@@ -103,6 +103,7 @@ pub(crate) fn run_seeds(
     let threads = Memory::estimate(scenario, level).runs_at_once(runs);
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
     let pool = pool.expect("the system can start threads");
+
     let counted = seeds.into_par_iter().map(|seed| {
         let mut done = 0.0;
         let counted = level.run(scenario, seed, &mut |progress| {
@@ -122,6 +123,7 @@ pub(crate) fn run_seeds(
     });
     let counted: Result<Vec<_>, _> = pool.install(|| counted.collect());
     display.close();
+
     let (outcomes, members, newcomers, faults, last_heal_seconds) = counted?.into_iter().collect();
     Ok(Runs {
         outcomes,

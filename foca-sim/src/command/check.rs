@@ -283,6 +283,7 @@ impl Args {
             println!("{violation}");
         }
         println!("reproduce: {}", self.replay(seed, plan.nodes, selection));
+
         let rules: BTreeSet<Rule> = outcome
             .violations
             .iter()
@@ -312,6 +313,7 @@ impl Args {
                 }
             }
         }
+
         println!();
     }
 
@@ -346,6 +348,7 @@ impl Args {
         if let Some(nodes_max) = self.nodes_max {
             command += &format!(" --nodes-max {nodes_max}");
         }
+
         if !selection.without.is_empty() {
             let without: Vec<_> = selection.without.iter().map(ToString::to_string).collect();
             command += &format!(" --without {}", without.join(","));
@@ -404,6 +407,7 @@ fn describe(plan: &Plan) -> String {
         plan.calm_at.as_secs_f64(),
         features.join(" "),
     );
+
     let config = &plan.config;
     text += &format!(
         "\n  {:?} {:?} {:?}, suspicion {:?}, {} indirect probes, gossip {}, anti-entropy {}",
@@ -419,6 +423,7 @@ fn describe(plan: &Plan) -> String {
                 .map(|pause| pause.at(plan.nodes.into()))
         ),
     );
+
     let mut faults = plan.faults.clone();
     faults.sort_by_key(|planned| planned.at);
     for planned in &faults {

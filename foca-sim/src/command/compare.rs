@@ -41,10 +41,12 @@ impl Args {
         warn("", &scenario, &source, &our_runs);
         let ours = our_runs.figures();
         let document = Document { ours, published };
+
         if self.json {
             json(&document)?;
             return Ok(ExitCode::SUCCESS);
         }
+
         println!(
             "{}, {} members, {}",
             scenario.name,
@@ -52,6 +54,7 @@ impl Args {
             counted(self.scenario_args.seeds, "run")
         );
         println!();
+
         let header = [
             "",
             "ours: mean",

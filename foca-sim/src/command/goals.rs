@@ -58,6 +58,7 @@ impl Args {
             )
             .into());
         }
+
         // Validate all scenarios before starting any long run.
         let scenarios = experiments
             .iter()
@@ -69,6 +70,7 @@ impl Args {
             self.show(rows.is_empty(), &more);
             rows.extend(more);
         }
+
         if self.json {
             let rows: Vec<_> = rows.iter().map(Row::to_json).collect();
             println!("{}", serde_json::to_string_pretty(&rows)?);

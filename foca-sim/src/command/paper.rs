@@ -42,6 +42,8 @@ impl Args {
             list();
             return Ok(ExitCode::SUCCESS);
         };
+
+        // Reject bad options before starting any long run.
         let experiments: Vec<_> = Experiment::named(name).collect();
         if experiments.is_empty() {
             return Err(format!("unknown experiment {name:?}; see `foca-sim paper --list`").into());
@@ -58,6 +60,7 @@ impl Args {
             }
             check_writable(file)?;
         }
+
         let extent = match (self.full, self.tiny) {
             (true, _) => Extent::Full,
             (false, true) => Extent::Tiny,
@@ -81,6 +84,7 @@ impl Args {
             }
             tables.push(table);
         }
+
         if let Some(file) = &self.plot {
             draw(&tables, file)?;
         }

@@ -72,6 +72,7 @@ impl Args {
         let quiet = self.scenario("quiet", &["duration=300s"])?;
         let formulas = Formulas::new(&crash, &crash.config()?);
         let quiet_runs = quiet_runs(quiet.nodes);
+
         memory::announce([&crash], Level::Foca, self.seeds.max(quiet_runs));
         if !self.json {
             println!(
@@ -85,10 +86,12 @@ impl Args {
             );
             println!();
         }
+
         let quiet_outcomes = run_seeds(&quiet, Level::Foca, quiet_runs, "quiet")?;
         let crash_outcomes = run_seeds(&crash, Level::Foca, self.seeds, "crash")?;
         let node_seconds: f64 = quiet_outcomes.iter().map(|run| run.seconds).sum();
         let quiet_node_hours = node_seconds * quiet.nodes as f64 / 3_600.0;
+
         let mut rows = crash_rows(&summarise(&crash_outcomes), &formulas);
         rows.extend(quiet_rows(&quiet_outcomes, quiet_node_hours, &formulas));
         // Agents cannot use every setting that the protocol alone can.
@@ -96,6 +99,7 @@ impl Args {
             Ok(row) => rows.push(row),
             Err(error) => eprintln!("foca-sim: warning: no estimate for agents: {error}"),
         }
+
         let estimates = Estimates {
             nodes: crash.nodes,
             loss_percent: crash.network.link.loss_percent,
@@ -175,6 +179,7 @@ fn quiet_rows(outcomes: &[Outcome], node_hours: f64, formulas: &Formulas) -> [Ro
         simulated,
         formula,
     };
+
     [
         row(
             "datagrams per node and second",

@@ -49,8 +49,10 @@ pub fn page_with_faults(
         seed = scenario.seed,
         command = escape(command),
     );
+
     table(&mut html, figures);
     plots(&mut html, runs, faults)?;
+
     let parameters = match scenario.as_written() {
         Ok(root) => toml::to_string(&root).unwrap_or_else(|error| error.to_string()),
         Err(error) => error.to_string(),
@@ -104,6 +106,7 @@ fn plots(html: &mut String, runs: &[Outcome], faults: &[FaultSpan]) -> Result<()
         faults,
     )?;
     section(html, "View completeness over time", &plot);
+
     let wrong = [Line {
         name: "stale entries",
         points: mean(runs, |sample| sample.wrong_entries as f64),
@@ -111,6 +114,7 @@ fn plots(html: &mut String, runs: &[Outcome], faults: &[FaultSpan]) -> Result<()
     let none = "No sample had an entry for a stopped member or an outdated generation.";
     let plot = lines_unless_zero("entries of all members", &wrong, faults, none)?;
     section(html, "Stale view entries, mean of all runs", &plot);
+
     let messages = mean_rate(runs, |sample| sample.messages_per_node_second);
     let bytes = mean_rate(runs, |sample| sample.bytes_per_node_second);
     for (name, points) in [("Messages", messages), ("Bytes", bytes)] {
@@ -119,7 +123,9 @@ fn plots(html: &mut String, runs: &[Outcome], faults: &[FaultSpan]) -> Result<()
         let title = format!("{name} sent per node, mean until the first run ends");
         section(html, &title, &plot);
     }
+
     detections(html, runs)?;
+
     let false_positives = [
         Line {
             name: "false declarations so far",
@@ -150,6 +156,7 @@ fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
         );
         return Ok(());
     }
+
     let mut distribution = |title, unit, of: fn(&Detection) -> Option<f64>| {
         let times: Vec<f64> = crashes.iter().filter_map(|crash| of(crash)).collect();
         let mut content = match times.as_slice() {
@@ -167,6 +174,7 @@ fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
         section(html, title, &content);
         Ok(())
     };
+
     distribution(
         "Detection time: the first Down",
         "seconds from the crash to the first Down",

@@ -146,6 +146,8 @@ fn set(root: &mut toml::Value, key: &str, value: toml::Value) -> Result<(), Scen
         }
         Some(_) | None => value,
     };
+
+    // A protocol setting may be named without the `settings.` prefix.
     let top = key.split('.').next().unwrap_or(key);
     let path = if root.get(top).is_some() {
         key.to_owned()
@@ -158,6 +160,7 @@ fn set(root: &mut toml::Value, key: &str, value: toml::Value) -> Result<(), Scen
             fields.cloned().collect::<Vec<_>>().join(", ")
         )));
     };
+
     let mut place = root;
     for part in path.split('.') {
         place = match place {

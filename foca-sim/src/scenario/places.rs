@@ -87,6 +87,7 @@ pub(super) fn expand(
             INDICES_MAX / nodes
         )));
     }
+
     let fill = |key: String, indices: Option<&mut Vec<usize>>| {
         if let (Some(selection), Some(indices)) = (selections.get(&key), indices) {
             *indices = resolve(selection, &network, nodes).map_err(|what| {
@@ -106,6 +107,7 @@ pub(super) fn expand(
         let key = format!("network.access.{n}.members");
         fill(key, Some(&mut access.members))?;
     }
+
     let settings = &mut scenario.settings;
     settings.insert(SELECTIONS.into(), selections.into());
     Ok(())

@@ -60,6 +60,7 @@ fn set<'a>(
     let Some(present) = root.pointer(&pointer).cloned() else {
         return Err(unknown(root, path));
     };
+
     // An unset value has no keys to descend into: the table is set as a whole.
     if let (toml::Value::Table(table), Value::Object(_)) = (wanted, &present) {
         for (name, wanted) in table {
@@ -69,6 +70,8 @@ fn set<'a>(
         }
         return Ok(());
     }
+
+    // A TOML value can stand for several types, so keep the first that the settings accept.
     let mut why = String::new();
     for candidate in candidates(wanted) {
         if let Some(place) = root.pointer_mut(&pointer) {
@@ -83,6 +86,7 @@ fn set<'a>(
     if let Some(place) = root.pointer_mut(&pointer) {
         *place = present;
     }
+
     // Replace Rust type names in the error with the syntax that users write.
     let why = why
         .replace("struct Duration", "a duration such as 250ms or 2s")

@@ -90,6 +90,7 @@ pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
     let crashes = || detections(outcomes, false);
     let leaves = || detections(outcomes, true);
     let mut figures = Vec::new();
+
     if crashes().next().is_some() {
         figures.push(Figure::of(
             FIRST_DOWN,
@@ -106,6 +107,7 @@ pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
             leaves().map(|leave| leave.all_seconds),
         ));
     }
+
     let per_run = METRICS
         .iter()
         .map(|(name, value)| Figure::of(name, outcomes.iter().map(|outcome| Some(value(outcome)))));

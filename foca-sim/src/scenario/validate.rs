@@ -19,6 +19,7 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), ScenarioError> {
     if scenario.duration == Span::default() {
         return invalid("duration must be greater than zero".to_owned());
     }
+
     if scenario.sample_every < Span::from_millis(1) {
         return invalid("sample_every must be at least 1ms".to_owned());
     }
@@ -29,6 +30,7 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), ScenarioError> {
             scenario.sample_every, scenario.duration
         ));
     }
+
     validate_network(&scenario.network, scenario.nodes).map_err(ScenarioError::Invalid)?;
     if members_max(scenario) > MEMBERS_MAX {
         return invalid(format!(
@@ -61,6 +63,7 @@ fn joining(fault: &Fault) -> usize {
 
 fn validate_network(network: &NetworkSpec, nodes: usize) -> Result<(), String> {
     validate_link("network.link", &network.link)?;
+
     let mut names: Vec<&str> = network
         .places
         .iter()
@@ -76,6 +79,7 @@ fn validate_network(network: &NetworkSpec, nodes: usize) -> Result<(), String> {
     if let Some(empty) = network.places.iter().find(|place| place.share == 0) {
         return Err(format!("network.places: {:?} has a share of 0", empty.name));
     }
+
     for (n, between) in network.between.iter().enumerate() {
         for name in [&between.from, &between.to] {
             if network.place(name).is_none() {
@@ -84,6 +88,7 @@ fn validate_network(network: &NetworkSpec, nodes: usize) -> Result<(), String> {
         }
         validate_link(&format!("network.between.{n}.link"), &between.link)?;
     }
+
     for (n, access) in network.access.iter().enumerate() {
         validate_numbers(&access.members, nodes)
             .map_err(|what| format!("network.access.{n}: `members`: {what}"))?;
@@ -137,6 +142,7 @@ fn validate_fault(fault: &Fault, scenario: &Scenario) -> Result<(), String> {
             return Err(format!("`{name}` is missing"));
         }
     }
+
     if fault.at >= scenario.duration || fault.at.0 + fault.within.0 > scenario.duration.0 {
         return Err(format!(
             "must start before the scenario ends at {}",
@@ -147,6 +153,7 @@ fn validate_fault(fault: &Fault, scenario: &Scenario) -> Result<(), String> {
         return Err("`until` must be later than `at`".to_owned());
     }
     validate_repetition(fault)?;
+
     validate_target(fault)?;
     if fault
         .percent
@@ -160,6 +167,7 @@ fn validate_fault(fault: &Fault, scenario: &Scenario) -> Result<(), String> {
             "`parts` must be between 2 and {most} (the number of members)"
         ));
     }
+
     let selections = [
         Some(("members", &fault.members)),
         fault.towards.as_ref().map(|towards| ("towards", towards)),
@@ -188,6 +196,7 @@ fn validate_repetition(fault: &Fault) -> Result<(), String> {
     if fault.times == Some(0) {
         return Err("`times` must be at least 1".to_owned());
     }
+
     let repeats = fault.every.is_some() || fault.rest.is_some();
     if fault.times.is_some() && !repeats {
         return Err("`times` requires `every` or `rest`".to_owned());

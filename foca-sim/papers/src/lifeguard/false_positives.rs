@@ -108,10 +108,12 @@ fn table(run: &Run<'_>) -> Table {
             runs,
         }
     });
+
     let mut rows = by_concurrency(&all[0].runs, concurrent);
     rows.extend(all.iter().flat_map(absolute));
     rows.extend(relative(&all, repeats));
     rows.extend(order(&all));
+
     let count: usize = all.iter().map(|measured| measured.runs.len()).sum();
     Table {
         name: EXPERIMENT.name,

@@ -86,6 +86,7 @@ fn table(run: &Run<'_>) -> Table {
             rows.extend(closed_form(&ours.first));
         }
     }
+
     Table {
         name: EXPERIMENT.name,
         plot: None,

@@ -77,6 +77,7 @@ fn run_cell(configuration: Configuration, cell: Cell) -> Vec<(Option<f64>, Optio
     while agents.elapsed() < DURATION && !agents.is_healthy() {
         agents.cluster.network.run_for(CHECK_INTERVAL);
     }
+
     let healthy = AGENTS - cell.concurrent;
     // For each slow agent, the time at which each observer first declared it down.
     let mut reports: BTreeMap<Id, Vec<Option<f64>>> = BTreeMap::new();
@@ -89,6 +90,7 @@ fn run_cell(configuration: Configuration, cell: Cell) -> Vec<(Option<f64>, Optio
             of_member[number(&entry.observer)].get_or_insert(since);
         }
     }
+
     let figures = |slow: Id| {
         let Some(reports) = reports.get(&slow) else {
             return (None, None);

@@ -37,6 +37,7 @@ fn table(run: &Run<'_>) -> Table {
         Configuration::standard(Components::Swim),
         repeats,
     ));
+
     let mut rows = Vec::new();
     for (alpha, beta, published) in TABLE_VII {
         let configuration = Configuration {
@@ -55,6 +56,7 @@ fn table(run: &Run<'_>) -> Table {
             );
         }
     }
+
     Table {
         name: EXPERIMENT.name,
         plot: None,

@@ -50,6 +50,7 @@ const TRIALS_PER_SEED: u64 = 1_000;
 fn table(run: &Run<'_>) -> Table {
     let seeds = run.pick(2, 20, 200);
     let trials = (seeds * TRIALS_PER_SEED) as f64;
+
     let mut rows = Vec::new();
     for (line, (high, failed, published)) in FIGURE_11.into_iter().enumerate() {
         let counts = run.seeds(&format!("H = {high}, F = {failed}"), seeds, |seed| {
@@ -64,6 +65,7 @@ fn table(run: &Run<'_>) -> Table {
             rows.push(row.within(Tolerance::Absolute(margin)));
         }
     }
+
     Table {
         name: EXPERIMENT.name,
         plot: None,

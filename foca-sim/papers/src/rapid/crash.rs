@@ -28,12 +28,14 @@ fn table(run: &Run<'_>) -> Table {
     let members = run.pick(120, 1_000, 1_000) as usize;
     let seeds = run.pick(1, 4, 20);
     let runs = run.seeds("mass crashes", seeds, |seed| outcome(seed, members));
+
     let healthy = (members - FAULTY) as f64;
     let exact = runs.iter().map(|run| run.views.exact).min().unwrap_or(0);
     let distinct = runs.iter().map(|run| run.views.distinct).max().unwrap_or(0);
     let false_removals: u64 = runs.iter().map(|run| run.healthy_down).sum();
     let first: Sample = runs.iter().map(|run| run.first_last.0).collect();
     let last: Sample = runs.iter().map(|run| run.first_last.1).collect();
+
     Table {
         name: EXPERIMENT.name,
         plot: plot(runs[0].sizes.lines("").to_vec()),

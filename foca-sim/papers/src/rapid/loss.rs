@@ -132,6 +132,8 @@ fn table(run: &Run<'_>) -> Table {
         }
     }
     let runs = run.each("lossy members", &jobs, |job| outcome(*job, members));
+
+    // The jobs of one policy and direction are adjacent, and form one cell.
     let cells: Vec<(&Job, &[Outcome])> = jobs
         .iter()
         .step_by(seeds as usize)
@@ -142,6 +144,7 @@ fn table(run: &Run<'_>) -> Table {
         let [_, shortest] = runs[0].sizes.lines(&label);
         shortest
     });
+
     Table {
         name: EXPERIMENT.name,
         plot: plot(shortest.collect()),
@@ -186,6 +189,7 @@ fn judge(job: &Job, runs: &[Outcome], members: usize) -> Vec<Row> {
         .iter()
         .filter_map(|run| run.sizes.stable_since(members - FAULTY))
         .collect();
+
     let name = |label: &str| format!("{}, {}: {label}", job.direction.name(), job.policy.name());
     let judged = |row: Row| match (job.policy, job.direction) {
         (Policy::Damped, Direction::In | Direction::Out) => {
@@ -193,6 +197,7 @@ fn judge(job: &Job, runs: &[Outcome], members: usize) -> Vec<Row> {
         }
         (Policy::Kept, _) | (Policy::Damped, Direction::Both) => row.digits(0),
     };
+
     let mut rows = vec![
         judged(Row::new(
             name("samples with exactly the ten removed from all views"),
@@ -221,6 +226,7 @@ fn judge(job: &Job, runs: &[Outcome], members: usize) -> Vec<Row> {
         )
         .digits(1),
     ];
+
     if settled.len() > 0 {
         let row = Row::new(
             name("seconds until all lossy members stay removed, max"),

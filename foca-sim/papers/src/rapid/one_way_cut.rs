@@ -37,6 +37,7 @@ fn table(run: &Run<'_>) -> Table {
     let runs = run.seeds("flapping cuts", seeds, |seed| {
         outcome(seed, members, cycles)
     });
+
     let cuts: Vec<&Views> = runs.iter().flat_map(|run| &run.cut).collect();
     let clears: Vec<&Views> = runs.iter().flat_map(|run| &run.clear).collect();
     let exact = cuts.iter().filter(|views| views.are_exact(members)).count();
@@ -50,6 +51,7 @@ fn table(run: &Run<'_>) -> Table {
         .map(|views| views.healthy_missing)
         .sum();
     let false_removals: u64 = runs.iter().map(|run| run.healthy_down).sum();
+
     Table {
         name: EXPERIMENT.name,
         plot: plot(runs[0].sizes.lines("").to_vec()),

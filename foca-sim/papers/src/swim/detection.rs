@@ -83,6 +83,7 @@ fn table(run: &Run<'_>) -> Table {
         .iter()
         .map(|periods| (periods - 1.0).ceil().max(1.0))
         .collect();
+
     let repeats = run.pick(4, 40, 400);
     let jobs: Vec<(usize, u64)> = FIGURE_3A
         .iter()
@@ -92,9 +93,11 @@ fn table(run: &Run<'_>) -> Table {
         detection_periods(*repeat, *members)
     });
     let figure: Sample = figure.into_iter().collect();
+
     let published: Sample = FIGURE_3A.iter().map(|(_, published)| *published).collect();
     let margin = FIGURE_3A_STANDARD_ERRORS * published.standard_error();
     let synchronous = synchronous_periods(MEMBERS);
+
     Table {
         name: EXPERIMENT.name,
         plot: Some(Plot {

@@ -53,10 +53,12 @@ fn table(run: &Run<'_>) -> Table {
         "ours, 95 %",
     ];
     let mut lines = names.map(|name| (name.to_owned(), Vec::new())).to_vec();
+
     for (members, published) in FIGURE_3B {
         let label = format!("updates among {members}");
         let medians = run.seeds(&label, seeds, |seed| median_latency_periods(seed, members));
         let medians: Sample = medians.into_iter().collect();
+
         let figures = [
             published,
             model_periods(members),
@@ -67,6 +69,7 @@ fn table(run: &Run<'_>) -> Table {
         for ((_, points), figure) in lines.iter_mut().zip(figures) {
             points.push((members as f64, figure));
         }
+
         let detail = format!(
             "our middle 90 %: {:.2} to {:.2}",
             medians.percentile(5.0),
@@ -94,6 +97,7 @@ fn table(run: &Run<'_>) -> Table {
             .detail("ln(n - 1) / (2 - 1/n)"),
         );
     }
+
     Table {
         name: EXPERIMENT.name,
         plot: Some(Plot {

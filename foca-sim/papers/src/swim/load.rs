@@ -62,11 +62,13 @@ fn table(run: &Run<'_>) -> Table {
             let is_below = |count| f64::from(u8::from(count < 5.0));
             below = counts.clone().map(is_below).collect();
         }
+
         let label = format!("sent per member and period, N = {members}");
         let mean = counts.collect::<Sample>().mean();
         let row = Row::new(label, PUBLISHED_DATAGRAMS, mean).within(TOLERANCE);
         rows.push(row.detail(format!("figure 2 shows {published:.3}")));
     }
+
     rows.push(
         Row::new(
             "share of periods with fewer than 5 sent, N = 28",
@@ -76,6 +78,7 @@ fn table(run: &Run<'_>) -> Table {
         .within(SHARE_TOLERANCE)
         .detail(format!("{} member periods", below.len())),
     );
+
     Table {
         name: EXPERIMENT.name,
         plot: None,

@@ -68,11 +68,13 @@ impl Bounds {
             expected: format!("{} sends {expected}", process.addr),
             seen,
         };
+
         let longest = self.config.datagram_bytes_max;
         if bytes > longest {
             let expected = format!("no datagram longer than {longest} bytes");
             return Err(violation(expected, format!("one of {bytes} bytes")));
         }
+
         let account = self.accounts.entry(process).or_default();
         let rate = self.own_bytes_per_second;
         let spent = account.all.add(at, bytes, rate);
@@ -81,6 +83,8 @@ impl Bounds {
                 format!("at most {rate:.0} bytes/s plus two datagrams per datagram received");
             return Err(violation(expected, format!("a burst of {spent:.0} bytes")));
         }
+
+        // The token bucket holds one second's worth, and can go into debt by another (SCALE-6).
         if let Some(rate_limit) = self.config.bytes_per_second_max
             && bytes > HEADER_ONLY_BYTES_MAX
         {

@@ -131,6 +131,7 @@ impl PeerState {
                 Err(format!("{what} (state so far: {self:?})"))
             }
         };
+
         match *event {
             Event::MemberUp(peer) => {
                 require(!up, "MemberUp only for a member that is not up")?;

@@ -42,10 +42,13 @@ impl Packet {
         if !datagram.starts_with(&MAGIC) {
             return None;
         }
+
         let (&kind, rest) = input.split_first()?;
         input = rest;
         let source = take_identity(&mut input)?;
         let incarnation = take_varint(&mut input)?;
+
+        // The rest of the header is kept as bytes, in `middle`.
         let behind = input;
         match kind {
             ANNOUNCE => {
@@ -66,6 +69,7 @@ impl Packet {
             _ => None,
         };
         let middle = behind[..behind.len() - input.len()].to_vec();
+
         let mut members = vec![];
         if matches!(kind, 0..=5 | 7 | 8 | TURN_UNDEAD) && !input.is_empty() {
             let (count, rest) = input.split_first_chunk()?;
@@ -78,6 +82,7 @@ impl Packet {
                 members.push((*state, incarnation, take_identity(&mut input)?));
             }
         }
+
         let rest = input.to_vec();
         Some(Self {
             kind,

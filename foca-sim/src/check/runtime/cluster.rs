@@ -180,6 +180,7 @@ impl<'a> Cluster<'a> {
             let mut skew = Dice::new(self.plan.seed).aside(clock + 2);
             generation = generation + skew.below(2 * SKEW_MILLIS_MAX) - SKEW_MILLIS_MAX;
         }
+
         let config = NodeConfig::new(NodeId::new(addr, generation), PostcardCodec)
             .config(self.plan.config.clone())
             .random_seed(self.rng.below(u64::MAX))
@@ -195,6 +196,7 @@ impl<'a> Cluster<'a> {
             )
             .tags(self.tags(host, number, is_candidate, 0));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
+
         let node = driver.handle().clone();
         let process = Process {
             number,
@@ -216,11 +218,13 @@ impl<'a> Cluster<'a> {
             leaving: None,
             node,
         };
+
         self.network.set_place(&addr, host % self.world.regions);
         self.network.insert(addr, Endpoint::new(driver));
         self.processes.insert(host, process);
         self.process_states.push(ProcessState::Running);
         self.note(format!("{host} starts as {addr}#{generation}"));
+
         // Some applications join their elections only when they become candidates.
         if is_candidate || number.is_multiple_of(2) {
             self.join_elections(host);
@@ -257,11 +261,13 @@ impl<'a> Cluster<'a> {
         if is_candidate {
             self.join_elections(host);
         }
+
         let now = self.now();
         let process = &self.processes[&host];
         let version = process.replaced_at.len() + 1;
         let mut tags = self.tags(host, process.number, is_candidate, version);
         let mut bulk = process.bulk.clone();
+
         if process.is_candidate != is_candidate {
             // Few members have one at a time, or joins would miss their time limits.
             let holders = self
@@ -279,6 +285,7 @@ impl<'a> Cluster<'a> {
             ));
         }
         tags.push(("shards", bulk.clone()));
+
         self.call(host, |process, node| {
             if node.set_tags(tags).is_ok() {
                 process.replaced_at.push(now);

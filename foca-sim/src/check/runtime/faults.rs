@@ -41,6 +41,7 @@ impl Faults {
                     .start(&mut cluster.network, index, addr, fault);
             }
         };
+
         match planned.fault {
             Fault::Pause { who } => {
                 degrade(who, ProcessFault::Paused);

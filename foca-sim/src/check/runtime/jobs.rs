@@ -71,6 +71,7 @@ impl Jobs {
         if !has_changed && !led {
             return;
         }
+
         let named = job.named;
         let mut fencing = Ok(());
         let attempt = cluster.call(host, |process, _| {
@@ -82,6 +83,7 @@ impl Jobs {
             let leadership = job.election.leadership();
             job.leads = leadership.is_some();
             job.has_written = false;
+
             let term = leadership?;
             fencing = self.tokens.check(process.number, &term);
             if self.cut_off_from_store == Some(host) {
@@ -98,6 +100,7 @@ impl Jobs {
         if let Err(seen) = fencing {
             cluster.violate(Invariant::Fencing, seen);
         }
+
         let job = &cluster.processes[&host].jobs[&index];
         let leads = job.leads;
         let now_named = job.named;

@@ -36,6 +36,8 @@ impl Replicas {
             .filter(|member| !member.is_pending())
             .map(|member| (key(&member), member))
             .collect();
+
+        // Replaying the changes must yield the roster, under each filter.
         for (replica, filter) in self.replayed.iter_mut().zip(FILTERS) {
             let mut is_consistent = true;
             for RosterChange { before, after, .. } in update.roster_changes(filter) {
@@ -53,6 +55,7 @@ impl Replicas {
                 violations.push((Invariant::RosterReplay, seen));
             }
         }
+
         // No run reaches the retention time or size limit, so every other name must stay listed.
         let own_name = self
             .last
@@ -74,6 +77,7 @@ impl Replicas {
                 violations.push((Invariant::Retention, format!("no longer lists {name}")));
             }
         }
+
         self.last = roster;
         violations
     }

@@ -95,6 +95,7 @@ impl<'a> Run<'a> {
         );
         cluster.note(line);
         (0..cluster.world.devices).for_each(|index| devices::boot(cluster, index));
+
         let mut steps = Vec::new();
         self.origin = self.cluster.now();
         if !self.cluster.world.is_old {
@@ -109,6 +110,7 @@ impl<'a> Run<'a> {
             steps.push((end, Step::EndFault(position)));
         }
         steps.sort_by_key(|(at, _)| *at);
+
         for (at, step) in steps {
             self.advance_to(self.origin + at);
             let cluster = &mut self.cluster;
@@ -118,6 +120,7 @@ impl<'a> Run<'a> {
                 Step::EndFault(position) => self.faults.end(cluster, &plan.faults[position]),
             }
         }
+
         self.advance_to(self.calm_at());
         self.cluster.note("all faults end".to_owned());
         self.cluster.set_link(&Link::default());
@@ -136,6 +139,7 @@ impl<'a> Run<'a> {
         let elections = 0..self.cluster.world.elections.len();
         let mut agreed_since = None;
         let mut elected_since = None;
+
         loop {
             self.advance(self.tick);
             let now = self.cluster.now();
@@ -147,6 +151,7 @@ impl<'a> Run<'a> {
                 (agreed_since, elected_since) = (None, None);
                 continue;
             }
+
             let agreed = *agreed_since.get_or_insert(now);
             // Election ranks may spread later than membership, so two leaders are tolerated until
             // the election time limit has passed.

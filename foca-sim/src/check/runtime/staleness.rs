@@ -55,10 +55,12 @@ impl Staleness {
         let healthy: Vec<_> = healthy
             .map(|(host, process)| (*host, process, process.node.identity()))
             .collect();
+
         // Gossip and anti-entropy also pick unreachable peers, which slows a healthy minority down.
         let slowdown = (u32::from(cluster.plan.nodes) / healthy.len().max(1) as u32).max(1);
         let limit = |(host, ..): &(u16, _, _)| limit_for(cluster, *host) * slowdown;
         let limits = Vec::from_iter(healthy.iter().map(limit));
+
         let mut stale = None;
         self.unlisted = None;
         for (observer, process, _) in &healthy {
@@ -69,6 +71,7 @@ impl Staleness {
                     self.unlisted = Some((*observer, *host));
                     continue;
                 };
+
                 let version = member.tag("version").parse::<usize>().ok();
                 let key = (owner.addr, id.generation());
                 let adopted_at = &*self.adopted_at.entry(key).or_insert(now);
@@ -81,6 +84,8 @@ impl Staleness {
                 }
             }
         }
+
+        // The time limits run only while all healthy members list each other.
         if self.unlisted.is_some() || healthy.is_empty() {
             self.listed_since = now;
         }

@@ -114,6 +114,7 @@ impl Workload {
         {
             process.full_at = Some(now);
         }
+
         let waker = Waker::noop();
         let (mut duplicate, mut replay) = (None, None);
         let mut forgets = Vec::new();
@@ -126,6 +127,7 @@ impl Workload {
                 replay = Some(event.value);
             }
         }
+
         let mut queries = Vec::new();
         while let Poll::Ready(Some(query)) = poll_once(process.queries.next(), waker) {
             queries.push(query);
@@ -133,11 +135,13 @@ impl Workload {
         let cx = &mut Context::from_waker(waker);
         let sent = &mut process.queries_sent;
         sent.retain_mut(|query| query.as_mut().poll(cx).is_pending());
+
         for member in forgets {
             cluster.call(host, |_, node| {
                 node.forget_member(member.name(), &member.id)
             });
         }
+
         if let Some(event) = duplicate {
             let seen = format!("{host} receives event {event} again");
             cluster.violate(Invariant::EventOnce, seen);
@@ -146,6 +150,7 @@ impl Workload {
             let seen = format!("{host} receives event {event} from before its start");
             cluster.violate(Invariant::EventReplay, seen);
         }
+
         for query in queries {
             let number = query.name.parse().expect("queries are named by number");
             if !self.queries_read.insert(number) {

@@ -60,6 +60,7 @@ impl World {
         let is_observed = rng.below(4) == 0;
         let count = draw(rng, &[1, 1, 2, 2, 3]);
         let are_disjoint = rng.below(4) > 0 || !may_overlap;
+
         let mut free = shuffled(rng, 0..plan.nodes);
         let mut elections = Vec::new();
         while elections.len() < count && !free.is_empty() {
@@ -77,6 +78,7 @@ impl World {
             let quorum = draw(rng, &[1, majority, majority, other]);
             elections.push(Electorate { hosts, quorum });
         }
+
         let regions = draw(rng, &[2, 3]);
         let bulk = draw(rng, &[0, 0, BULK_MAX / 6, BULK_MAX]);
         Self {

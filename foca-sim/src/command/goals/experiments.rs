@@ -366,6 +366,7 @@ const fn bootstrap(factor: Option<f64>) -> [Target; 5] {
         ],
         None => [None; 3],
     };
+
     [
         Target {
             goal: seconds,

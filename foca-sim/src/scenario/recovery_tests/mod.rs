@@ -77,6 +77,7 @@ impl Cluster {
         for index in 0..size {
             cluster.network.insert(address(index), Host::new(uplink));
         }
+
         match trigger {
             Trigger::ColdStart => cluster.start(0..size, 0),
             Trigger::ZoneReturns => {

@@ -276,6 +276,7 @@ impl<P: Participant> Cluster<'_, P> {
         let rates = self.traffic.total();
         let seconds = self.recorder.since_opened(now);
         let complete_at_end = self.recorder.views.are_complete();
+
         let since_last_change = |at: Instant| at.duration_since(last_change).as_secs_f64();
         let heal_seconds = self.recorder.complete_at().map(since_last_change);
         let last_heal_seconds = self.recorder.complete_since.map(since_last_change);
@@ -283,10 +284,12 @@ impl<P: Participant> Cluster<'_, P> {
             .recorder
             .complete_by_address_at()
             .map(since_last_change);
+
         debug_assert!(
             self.views_match_events(),
             "a member list disagrees with its events"
         );
+
         let newcomer = self.recorder.newcomer;
         let (tallies, detections) = self.recorder.finish(now);
         let members = self

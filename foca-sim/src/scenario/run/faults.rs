@@ -38,6 +38,7 @@ impl<P: Participant> Cluster<'_, P> {
         let warm_up = Instant::ZERO + scenario.warm_up.0;
         let until = spec.until.map(|until| warm_up + until.0);
         let end = warm_up + scenario.duration.0;
+
         *self.active.times.entry(fault).or_default() += 1;
         let members = if spec.kind == Kind::Join {
             Vec::new()
@@ -50,6 +51,7 @@ impl<P: Participant> Cluster<'_, P> {
                 .iter()
                 .for_each(|member| self.recorder.targeted(*member));
         }
+
         let now = self.now();
         let over = match Effect::from_kind(spec.kind) {
             Effect::Once(once) => {
@@ -63,6 +65,7 @@ impl<P: Participant> Cluster<'_, P> {
                 Some(over)
             }
         };
+
         let joined = (spec.kind == Kind::Join).then(|| spec.count.unwrap_or(1));
         self.spans.push(FaultSpan {
             fault,
@@ -70,6 +73,7 @@ impl<P: Participant> Cluster<'_, P> {
             start: now.duration_since(warm_up),
             end: over.map(|over| over.duration_since(warm_up)),
         });
+
         if let Some(every) = spec.every {
             self.repeat(fault, due + every.0);
         }
@@ -177,6 +181,7 @@ impl<P: Participant> Cluster<'_, P> {
         };
         self.active.faults.insert(token, occurrence);
         self.queue.push(over, Action::EndFault { token });
+
         let barrier = match effect {
             Lasting::Process(hold) => {
                 let members = members.iter();

@@ -129,12 +129,14 @@ fn count_members<P: Participant>(
     let network = network(scenario, seed);
     let mut cluster = Cluster::<P>::new(scenario, recipe, seed, network, members_max(scenario));
     schedule_initial_actions(&mut cluster);
+
     let end = Instant::ZERO + scenario.warm_up.0 + scenario.duration.0;
     let mut last_change = Instant::ZERO + scenario.warm_up.0;
     if scenario.start == Start::Join {
         last_change = Instant::ZERO;
     }
     let whole = end.duration_since(Instant::ZERO).as_secs_f64();
+
     while let Some((at, action)) = cluster.queue.pop(end) {
         if matches!(action, Action::WarmUpProgress) {
             cluster.network.run_until(at);
@@ -145,6 +147,7 @@ fn count_members<P: Participant>(
             schedule_progress(&mut cluster, at);
             continue;
         }
+
         cluster.advance(at);
         match action {
             Action::WarmUpProgress => {}
@@ -175,6 +178,7 @@ fn count_members<P: Participant>(
                     .push(at + scenario.sample_every.0, Action::Sample);
             }
         }
+
         if matches!(
             action,
             Action::StartFault { .. } | Action::EndFault { .. } | Action::Return { .. }
@@ -182,6 +186,7 @@ fn count_members<P: Participant>(
             last_change = at;
         }
     }
+
     if !(scenario.ends_early && cluster.is_over()) {
         cluster.advance(end);
     }
@@ -218,6 +223,7 @@ fn schedule_initial_actions<P: Participant>(cluster: &mut Cluster<'_, P>) {
     cluster.numbered = scenario.nodes;
     let span_us = START_WITHIN.as_micros() as u64;
     let opens = Instant::ZERO + scenario.warm_up.0;
+
     match scenario.start {
         Start::Known => {
             for member in 0..scenario.nodes {
@@ -239,6 +245,7 @@ fn schedule_initial_actions<P: Participant>(cluster: &mut Cluster<'_, P>) {
             }
         }
     }
+
     schedule_progress(cluster, Instant::ZERO);
     cluster.queue.push(opens, Action::WarmedUp);
     for (n, fault) in scenario.faults.iter().enumerate() {

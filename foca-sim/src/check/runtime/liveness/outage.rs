@@ -38,6 +38,7 @@ impl Outage {
             .healthy
             .retain(|host| !affected.contains(host));
         run.workload.is_reliable &= affected.len() == self.restarted.len();
+
         let restarts = self.restarted.iter();
         let pauses = self.paused.iter();
         let faults = restarts
@@ -53,6 +54,7 @@ impl Outage {
             run.cluster.cover("overlapping-drill-faults");
         }
         steps.sort_by_key(|(at, _)| *at);
+
         let started = run.cluster.now();
         for (at, step) in steps {
             run.advance_to(started + at);

@@ -44,6 +44,7 @@ fn start_fault(run: &mut Run<'_>, rng: &mut Dice, host: u16) {
         peers.sort_unstable();
         peers
     };
+
     let (to, from) = match (kind, some_peers(), some_peers()) {
         (0, ..) if plan.has(Feature::Pauses) => {
             cluster.pause(host.into(), host);
@@ -60,6 +61,7 @@ fn start_fault(run: &mut Run<'_>, rng: &mut Dice, host: u16) {
         (4, to, from) => (to, from),
         (_, peers, _) => (peers.clone(), peers),
     };
+
     cluster.note(format!(
         "{host} cannot send to {to:?} or receive from {from:?}"
     ));

@@ -68,17 +68,20 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
     let started = run.cluster.now();
     let faulty = u32::from(plan.nodes) - healthy.len() as u32;
     staleness(run).set_healthy(started, healthy.clone());
+
     let calm_at = started.max(run.calm_at() + plan.link.reordered_by);
     let tolerance = run.cluster.pause_tolerance;
     let lists_by = calm_at + heals_within(&plan.config, plan.nodes) + tolerance;
     // Each faulty candidate may be first in line once.
     let elects_within =
         detects_within(&plan.config, plan.nodes) + hands_over_within(run) * (faulty + 1);
+
     let mut holds_since = started;
     let mut previous = vec![Vec::new(); run.cluster.world.elections.len()];
     while run.cluster.now() < not_before.max(holds_since + lasts) {
         run.advance(run.tick);
         let now = run.cluster.now();
+
         let mut leaderless = None;
         for (election, previous) in previous.iter_mut().enumerate() {
             let leaders = run.cluster.leaders_of(election);
@@ -87,6 +90,7 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
             }
             *previous = leaders;
         }
+
         let elects_by = calm_at.max(staleness(run).listed_since) + elects_within + tolerance;
         let lapse = if let Some((observer, host)) = staleness(run).unlisted {
             let seen = format!("{observer} does not list {host}");
@@ -99,6 +103,7 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
         } else {
             leaderless.map(|seen| (Invariant::Progress, elects_by, seen))
         };
+
         let Some((invariant, deadline, seen)) = lapse else {
             continue;
         };

@@ -82,6 +82,7 @@ pub(super) fn leader_outage(run: &mut Run<'_>) {
 pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     // Earlier probe failures stretch the probe period for a while.
     run.advance(40 * SECOND);
+
     let leader = leader(run);
     let cluster = &mut run.cluster;
     let nodes = cluster.plan.nodes;
@@ -92,10 +93,12 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     while main.count(&minority) * 2 >= main.hosts.len() {
         minority.pop();
     }
+
     let size = minority.len() as u16;
     run.workload.is_reliable = false;
     run.faults
         .isolate(&mut run.cluster, DRILL, minority.clone());
+
     if run.cluster.quorum() > 1 {
         let started = run.cluster.now();
         let limit = minority_leads_within(size);
@@ -117,6 +120,7 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     } else {
         run.advance(40 * SECOND);
     }
+
     run.faults.heal(&mut run.cluster, DRILL);
 }
 

@@ -51,6 +51,7 @@ pub(super) fn execute(run: &mut Run<'_>) {
     if run.cluster.world.overlaps() || !run.recover() {
         return;
     }
+
     // Drills start from a network without delayed datagrams.
     if plan.link.reordered_per_million > 0 {
         run.advance_to(run.calm_at() + plan.link.reordered_by);
@@ -60,6 +61,7 @@ pub(super) fn execute(run: &mut Run<'_>) {
     }
     // Any restarts still pending are for processes that another fault already restarted.
     run.cluster.restarts_pending.clear();
+
     // Use a separate RNG, so that a shrunk plan runs the same drills.
     let mut rng = Dice::new(plan.seed).aside(u64::MAX);
     let is_old = run.cluster.world.is_old;
@@ -67,6 +69,7 @@ pub(super) fn execute(run: &mut Run<'_>) {
         if restore_cluster(&mut run.cluster) && !run.recover() {
             return;
         }
+
         let (name, drill) = match number {
             0 if is_old => ("restart apart", events::restart_apart as Drill),
             1 if is_old && plan.seed % 2 == 1 => ("frozen relay", events::frozen_relay as Drill),

@@ -97,18 +97,21 @@ pub(super) fn restart(run: &mut Run<'_>) {
         };
         Vec::from_iter((0..KEYS).map(owner))
     };
+
     let restarted = run.cluster.processes[&host]
         .node
         .view()
         .me()
         .map(|me| me.name().to_owned());
     let before = owners();
+
     run.cluster.crash(host);
     let pause = run.random_time(15 * SECOND);
     run.advance(pause);
     *run.cluster.moves.entry(host).or_default() += run.cluster.rng.below(2) as u8;
     run.cluster.next_name.clone_from(&restarted);
     run.cluster.start(host);
+
     for _ in 0..400 {
         run.advance(STEP);
         // The keys of a departed member have no owner.
