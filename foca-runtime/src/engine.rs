@@ -134,11 +134,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let now = self.node.now();
         let node = &mut self.node;
         let mut observers = Observers::of(&mut self.observers);
+
         let first = self.member_events.len();
         while let Some(event) = node.poll_event() {
             self.rtts.on_event(&event, node);
             self.member_events.push(event);
         }
+
         // Until all events are polled, a new generation can appear to have the metadata of the old
         // one.
         if let Some(observers) = &mut observers {
@@ -151,14 +153,17 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
                 observers.publisher.refresh_meta(node, &addr);
             }
         }
+
         node.log_mtu_black_hole();
         self.user_events
             .extend(std::iter::from_fn(|| node.poll_user_event()));
+
         while self.query_streams == 0
             && let Some(query) = node.poll_query()
         {
             node.decline(&query);
         }
+
         let mut election = observers.and_then(|observers| observers.feed_election(node));
         while let Some((query_id, response)) = node.poll_response() {
             if let Some(election) = &mut election {
@@ -168,6 +173,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
                 .on_response(now, query_id, response.as_ref().err());
             self.responses.push((query_id, response));
         }
+
         self.run_election();
     }
 
@@ -193,6 +199,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         let Some(election) = observers.and_then(|observers| observers.election.as_mut()) else {
             return;
         };
+
         election.reachability.on_probe(
             node.take_probe_failure(),
             node.core().is_probing_indirectly()
@@ -202,12 +209,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         );
         let probe_period = node.config().probe_period;
         election.reachability.probe_period = probe_period;
+
         election.run(&Context {
             now,
             members: node,
             handover_delay: node.config().handover_delay,
             stability: &self.stability,
         });
+
         while let Some(action) = election.poll_action() {
             match action {
                 Action::Ping(peer) => {

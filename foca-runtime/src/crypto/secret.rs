@@ -214,6 +214,7 @@ impl Secret {
             Some(path) => format!("the secret file {path:?}"),
             None => "the secret".to_owned(),
         };
+
         if let Some((number, _)) = self.entries().find(|(_, line)| is_pem_header(line)) {
             return vec![format!(
                 "INSECURE: line {number} of {source} is {PEM_REMEDY}"
@@ -228,10 +229,12 @@ impl Secret {
                  passphrase, so any edit changes the key: {ROTATE}"
             )];
         }
+
         // A secret with too many entries is rejected anyway.
         if !(2..=KEYS_MAX).contains(&entries.len()) {
             return Vec::new();
         }
+
         let values = entries.chunk_by(|(number, line), (next_number, next)| {
             number + 1 == *next_number && is_wrapped_base64(line, next)
         });

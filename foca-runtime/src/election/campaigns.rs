@@ -115,6 +115,7 @@ impl<I: Addressable> Campaigns<I> {
                 campaign.demotions.cancel_deferred();
             }
         }
+
         let applies = |campaign: &&mut Campaign<I>| campaign.accepts(id) != Some(false);
         for campaign in self.all.iter_mut().filter(applies) {
             if campaign.has_quorum() {

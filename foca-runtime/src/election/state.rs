@@ -72,6 +72,7 @@ impl<I: Addressable> ElectionState<I> {
             own_position: Position::new(identity.generation(), addr),
             peers: peers.collect(),
         };
+
         let tokens = records.peers.values().map(|peer| peer.record.token);
         Self {
             greatest_token: tokens.max().unwrap_or_default(),
@@ -142,6 +143,7 @@ impl<I: Addressable> ElectionState<I> {
         if let Some(before) = before {
             self.remember(now, before, 0);
         }
+
         let addr = MemberKey::new(&member.id);
         if before.is_none_or(|before| before.id != member.id) {
             let down_peer = self.down_peers.on_up(&member.id);
@@ -160,12 +162,14 @@ impl<I: Addressable> ElectionState<I> {
         {
             self.reachability.on_refuted(addr);
         }
+
         if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
             self.handover.add_newcomer(now, addr);
             if now < self.stays_last_until {
                 self.rank_behind(member.id.generation());
             }
         }
+
         let known = self.remove_record(addr);
         if let Some(record) = record {
             let is_new = |known: &Participant<I>| known.record.token != record.token;
@@ -180,6 +184,7 @@ impl<I: Addressable> ElectionState<I> {
                 self.campaigns.on_token(addr, &self.records);
             }
         }
+
         self.campaigns
             .on_rank(addr, Some(self.records.position(member).rank));
     }
@@ -247,20 +252,24 @@ impl<I: Addressable> ElectionState<I> {
                 self.move_to_back(now, members, 0);
             }
         }
+
         self.settle(context);
         self.is_dirty |= self.campaigns.handle_timeout(now, delay, &self.records);
         self.campaigns.warn_if_several(now);
         self.reachability.is_in_doubt &= self.campaigns.any_with_quorum(|_| true);
         self.is_dirty |= self.reachability.run(now, delay, &self.records);
+
         if !take(&mut self.is_dirty) {
             return;
         }
         self.has_changed = true;
         self.down_peers.retain(|addr| members.contains(addr));
+
         let demotions = self.campaigns.demotions(&self.records);
         if demotions != self.records.own.demotions {
             Arc::make_mut(&mut self.records).own.demotions = demotions;
         }
+
         let own = self.records.own_position;
         let must_yield = self.is_newcomer && self.records.has_incumbent_behind(context);
         let records = &*self.records;
@@ -277,6 +286,7 @@ impl<I: Addressable> ElectionState<I> {
             self.move_to_back(now, members, own.rank);
             self.settle(context);
         }
+
         self.must_publish = self.published.as_ref() != Some(&self.records.own);
         let rank = self.records.own_position.rank;
         self.must_renew = is_one_way

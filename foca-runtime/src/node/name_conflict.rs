@@ -60,6 +60,7 @@ impl<I: Addressable> NameConflict<I> {
         if now < self.check_at {
             return;
         }
+
         // There may be thousands of members, so decode only values that contain the name. Comparing
         // the first byte first speeds up the search.
         let is_name =
@@ -70,6 +71,7 @@ impl<I: Addressable> NameConflict<I> {
                 .filter(|value| value.windows(name.len()).any(is_name))
                 .is_some_and(|value| tags(value).get(NAME).is_some_and(|tag| tag == name))
         };
+
         let known = self.found.take().filter(|(id, _)| {
             foca.member(id.addr())
                 .filter(has_our_name)
@@ -79,11 +81,14 @@ impl<I: Addressable> NameConflict<I> {
             let peer = foca.members().find(has_our_name)?;
             Some((peer.id.clone(), now))
         });
+
         self.is_reported = false;
         self.check_at = now + CHECK_PERIOD;
         let Some((id, since)) = &mut self.found else {
             return;
         };
+
+        // A suspect may be a former process with our name, so that time does not count.
         if foca.member(id.addr()).map(|peer| peer.state) == Some(State::Suspect) {
             *since = *since + CHECK_PERIOD;
         } else if now >= *since + name_overlap_max(foca.config()) && foca.status() == Status::Joined

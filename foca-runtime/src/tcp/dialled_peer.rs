@@ -106,6 +106,7 @@ impl<S: Stream> Peer<S> {
     /// Starts or restarts the second, parallel connection attempt with `dial`, if it is due.
     pub(super) fn redial(&mut self, now: Instant, dial: impl FnOnce() -> Option<S>) {
         if let Some(redial) = self.redial.as_mut().filter(|redial| redial.next_at <= now) {
+            // Close the previous attempt first, so that the new one can use its descriptor.
             redial.stream = None;
             redial.stream = dial();
             redial.delay *= 2;
@@ -129,6 +130,8 @@ impl<S: Stream> Peer<S> {
         let Some(stream) = &mut self.stream else {
             return Poll::Ready(Ok(()));
         };
+
+        // While two dials run, the first to connect wins.
         if let Some(redial) = &mut self.redial {
             if stream.poll_connect(cx)?.is_pending() {
                 let Some(second) = &mut redial.stream else {
@@ -139,11 +142,13 @@ impl<S: Stream> Peer<S> {
             }
             self.redial = None;
         }
+
         // A member never writes here, so anything readable ends the connection. Checking first
         // keeps the frames for a new connection, which finds a restarted peer or is refused.
         if stream.poll_read(cx, &mut [0])?.is_ready() {
             return Poll::Ready(Ok(()));
         }
+
         while let Some(Frame(bytes)) = self.queue.front() {
             match ready!(stream.poll_write(cx, &bytes[self.written..]))? {
                 0 => return Poll::Ready(Ok(())),

@@ -181,6 +181,7 @@ impl<S: Stream> Inbound<S> {
                 self.turn += 1;
                 continue;
             }
+
             if let Some(response) = &connection.response {
                 // One write suffices, because the send buffer is empty. A failure is packet loss.
                 let cx = &mut connection.signal.context();
@@ -195,6 +196,7 @@ impl<S: Stream> Inbound<S> {
                 self.evict(self.turn, Series::Responded);
                 continue;
             }
+
             match connection.poll_datagram(&mut self.chunk, out) {
                 Poll::Pending => self.turn += 1,
                 Poll::Ready(None) => self.close(self.turn, Series::ClosedByPeer),

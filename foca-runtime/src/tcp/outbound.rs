@@ -347,6 +347,8 @@ impl<S: Stream> Outbound<S> {
             self.counters.count(Series::Undelivered);
         }
         self.deadline = self.waiting.front().map(|waiting| waiting.expires_at);
+
+        // Iterate backwards, because `close` removes a peer from the list.
         for index in (0..self.peers.len()).rev() {
             let peer = &mut self.peers[index];
             let is_idle = peer.queue.is_empty();
@@ -363,6 +365,7 @@ impl<S: Stream> Outbound<S> {
                 self.close(index, reason);
                 continue;
             }
+
             peer.is_stalled = !is_idle && peer.active_at + STALL_TIME <= now;
             peer.redial(now, || {
                 self.counters.count(Series::Redialled);
@@ -372,6 +375,7 @@ impl<S: Stream> Outbound<S> {
             let deadline = peer.deadline();
             self.wake_by(deadline);
         }
+
         self.poll(dial, now);
     }
 

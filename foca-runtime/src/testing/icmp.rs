@@ -38,11 +38,13 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
             let mut io = shell.bind(SocketAddr::new(ip, 0)).expect("a free port");
             let sending = poll_fn(|cx| send_all(&mut io, cx, closed, &open));
             with_timeout(shell, sending, "the datagrams leave").await;
+
             for number in 0..DATAGRAMS {
                 let mut received = [0; 2];
                 let outcome = open.recv(&mut received).expect("no datagram is lost");
                 assert_eq!((outcome, received[0]), (1, number));
             }
+
             for number in 0..DATAGRAMS {
                 let mut quoted = [0; 64];
                 let report = poll_fn(|cx| {
@@ -53,6 +55,7 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
                 let report = with_timeout(shell, report, "a report").await;
                 assert_eq!((report, quoted[0]), ((1, closed), number));
             }
+
             // Overflow the socket's error queue.
             for _ in 0..100 * u16::from(DATAGRAMS) {
                 let sent = poll_fn(|cx| io.poll_send(cx, b"again", closed));
@@ -64,6 +67,7 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
                 Poll::Ready(())
             })
             .await;
+
             let polls = polls_at_rest(shell, &mut io).await;
             assert!(polls <= POLLS_MAX, "{polls} polls in {REST:?}");
         });

@@ -75,6 +75,7 @@ pub fn metadata_and_events_arrive(testbed: &impl Testbed) {
         let [first, second, third] = three(testbed, CLUSTER).await;
         let fourth = run_node(testbed, CLUSTER, &[first.addr()]);
         let members = [first, second, third, fourth];
+
         for (number, member) in (0_u32..).zip(&members) {
             member.handle.set_meta(&number).expect("four bytes");
         }
@@ -87,6 +88,7 @@ pub fn metadata_and_events_arrive(testbed: &impl Testbed) {
             })
         })
         .await;
+
         let mut listeners = members
             .each_ref()
             .map(|member| member.handle.user_events::<String>());
@@ -137,6 +139,7 @@ pub fn late_names(shell: &impl Shell) {
         let slow_is_over = Arc::new(AtomicBool::new(false));
         let (go_on, may_go_on) = mpsc::channel();
         let may_go_on = Mutex::new(may_go_on);
+
         let resolver = {
             let (lookups, slow_is_over) = (Arc::clone(&lookups), Arc::clone(&slow_is_over));
             move |name: &str| {
@@ -153,11 +156,13 @@ pub fn late_names(shell: &impl Shell) {
                 }
             }
         };
+
         let second = run_with(shell, "late names", |config| {
             let config = config.seed_names([NAME]).resolver(resolver);
             config.seed_period(Duration::from_millis(500))
         });
         let third = run(shell, "late names", &[second.addr()]);
+
         within(shell, "the second lookup begins", || {
             lookups.load(Ordering::Relaxed) == 2
         })
@@ -168,6 +173,7 @@ pub fn late_names(shell: &impl Shell) {
             !slow_is_over.load(Ordering::Relaxed),
             "the member waited for a name"
         );
+
         go_on.send(()).expect("the resolver stays");
         wait_until_met(shell, [&first, &second, &third]).await;
     });

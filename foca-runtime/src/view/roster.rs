@@ -106,6 +106,7 @@ impl<I: Identity> View<I> {
                 after,
             })
         };
+
         let pairs = self.roster_pairs(earlier);
         let live_names = self.live_names(&pairs, &filter);
         for (before, after) in pairs {
@@ -134,6 +135,7 @@ impl<I: Identity> View<I> {
                 }
             }
         }
+
         changes.sort_by_key(|change| {
             change
                 .after
