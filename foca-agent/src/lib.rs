@@ -1,4 +1,11 @@
-#![doc = include_str!("../README.md")]
+//! A cluster membership daemon. Agents join through any member, track the active members, and
+//! distinguish crashes from graceful leaves.
+//!
+//! [`program`] is the binary's entry point. [`Cli`] parses the options that need no secret, [`run`]
+//! and [`demo`] run on a tokio runtime, and [`Failure`] gives the exit code.
+//!
+//! The crate's README is the manual of the `foca-agent` command.
+
 #![forbid(unsafe_code)]
 
 mod cli;
