@@ -8,7 +8,7 @@ use std::process::{Child, Command};
 
 use serde_json::{Value, json};
 
-use crate::control::{TestCluster, cli};
+use crate::control::{TestCluster, cli, cli_output};
 use crate::harness::{TIMEOUT, directory, has_tool, launcher, run_to_completion, wait_until};
 
 /// Returns a shell that runs one function of the recipe.
@@ -40,9 +40,9 @@ struct Follower {
 }
 
 impl Follower {
-    fn start(directory: &Path, socket: &Path) -> Self {
+    fn start(directory: &Path, socket: &Path, call: &str) -> Self {
         let stderr = directory.join("follow.log");
-        let mut shell = recipe(socket, "follow");
+        let mut shell = recipe(socket, call);
         shell.current_dir(directory).process_group(0);
         shell.stderr(File::create(&stderr).expect("a file"));
         Self {
@@ -82,7 +82,7 @@ fn recipe_publishes_follows_sends_and_drains() {
     let seed = ["-a", &web1.addr.to_string()];
     let (mut web2, web2_socket) = cluster.start("web2", &[&server[..], &seed].concat());
     let (mut balancer, socket) = cluster.start("balancer", &seed);
-    let follower = Follower::start(&directory("sidecar-follower"), &socket);
+    let follower = Follower::start(&directory("sidecar-follower"), &socket, "follow");
     follower.wait_for(&[]);
 
     let (succeeded, lines) = call(&socket, "query_load");
@@ -116,6 +116,13 @@ fn recipe_publishes_follows_sends_and_drains() {
 
     web2.kill();
     follower.wait_for(&[]);
+
+    // With all states, a server that is down stays until it is forgotten, unlike a drained one.
+    let follow = "follow alive,suspect,down,left";
+    let follower = Follower::start(&directory("sidecar-all-states"), &socket, follow);
+    follower.wait_for(&["web2"]);
+    assert_eq!(cli_output(&socket, "forget web2").0, 0);
+    follower.wait_for(&[]);
 }
 
 #[test]
@@ -132,7 +139,7 @@ fn follower_keeps_its_list_until_the_agent_reaches_a_seed() {
     let directory = directory("sidecar-isolated-follower");
     let earlier = json!({"members": [{"name": "web1"}]}).to_string();
     fs::write(directory.join("web.json"), earlier).expect("a file");
-    let follower = Follower::start(&directory, &socket);
+    let follower = Follower::start(&directory, &socket, "follow");
     wait_until(TIMEOUT, "the follower reports the failed check", || {
         let stderr = fs::read_to_string(&follower.stderr).ok()?;
         stderr.contains("503").then_some(())
