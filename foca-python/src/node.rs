@@ -217,6 +217,7 @@ impl Node {
 
     /// Returns the hash ring of the members with these tags.
     fn ring(&self, tags: Meta) -> PyResult<Ring> {
+        let _log = self.lifecycle.enter()?;
         let name = format!("{tags:?}");
         let ring = self.view()?.cached_ring(&name, |member| has(member, &tags));
         Ok(Ring(ring))

@@ -1,5 +1,6 @@
 """The hash ring."""
 
+import time
 from pathlib import Path
 
 import pytest
@@ -71,3 +72,12 @@ def test_ring_rejects_invalid_arguments() -> None:
             ring.owners(7, 1)  # type: ignore[arg-type]
         with pytest.raises(OverflowError):
             ring.owners("x", -1)
+
+
+def test_invalid_weight_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    with blocking.join(ANY, tags={"weight": "0"}) as node:
+        node.ring()
+        deadline = time.monotonic() + 30
+        while "`weight` is not a positive number" not in caplog.text:
+            assert time.monotonic() < deadline
+            time.sleep(0.01)

@@ -10,6 +10,7 @@ pub(crate) mod publisher;
 pub(crate) mod ring;
 pub(crate) mod ring_cache;
 pub(crate) mod ring_state;
+pub(crate) mod ring_tags;
 pub(crate) mod roster;
 pub(crate) mod snapshot;
 pub(crate) mod subscription;

@@ -17,6 +17,10 @@ impl<I: Addressable> View<I> {
     /// members only if their names return. A [pending](MemberView::is_pending) member has no keys
     /// yet, so a restart moves none.
     ///
+    /// Members without `zone` count as one more zone, and a `weight` that is not a positive number
+    /// counts as 1. If only some active members have a zone, or a weight is invalid, calls log a
+    /// warning once a minute.
+    ///
     /// A ring that was used recently is updated rather than rebuilt, but each call runs `belongs` on
     /// every member. [`cached_ring`](Self::cached_ring) avoids that.
     ///

@@ -15,6 +15,7 @@ use foca_ring::Ring;
 use crate::MemberView;
 use crate::notify::lock;
 use crate::view::ring_state::{Entry, Placement, RingState, ring_order};
+use crate::view::ring_tags::TagWarnings;
 use crate::view::treap::{self, Tree};
 
 /// Maximum number of cached rings, applied separately to named and unnamed rings. The least
@@ -38,6 +39,7 @@ pub(crate) struct RingCache<I> {
     /// and `Sync`. Otherwise it does nothing, and each request copies the ring.
     share: fn(&mut Ring<MemberView<I>>),
     evicted: AtomicU64,
+    pub(crate) warnings: TagWarnings,
 }
 
 impl<I: Identity> RingCache<I> {
@@ -47,6 +49,7 @@ impl<I: Identity> RingCache<I> {
             unnamed: Mutex::new(Vec::new()),
             share: |_| {},
             evicted: AtomicU64::new(0),
+            warnings: TagWarnings::new(),
         }
     }
 
@@ -82,9 +85,10 @@ impl<I: Identity> RingCache<I> {
                 // If the filter rejected a member of the cached ring, that ring probably belongs to
                 // another filter, whose caller still needs it.
                 let is_rejected = |member: &usize| has_entry(view, &rings[index].members[*member]);
-                let mut cached = match diff.removed.iter().any(is_rejected) {
-                    true => rings[index].clone(),
-                    false => rings.remove(index),
+                let mut cached = if diff.removed.iter().any(is_rejected) {
+                    rings[index].clone()
+                } else {
+                    rings.remove(index)
                 };
                 cached.update(&diff, &selected);
                 cached
@@ -94,9 +98,11 @@ impl<I: Identity> RingCache<I> {
                 members: selected.into_iter().cloned().collect(),
             },
         };
-        let ring = &mut self.push_front(&mut rings, cached).state.ring;
-        (self.share)(ring);
-        ring.clone()
+
+        let state = &mut self.push_front(&mut rings, cached).state;
+        (self.share)(&mut state.ring);
+        self.warnings.check(state.tags, state.members());
+        state.ring.clone()
     }
 
     /// Updates the ring called `name` to `view` and returns it.
@@ -111,8 +117,11 @@ impl<I: Identity> RingCache<I> {
         loop {
             let cached = self.named_ring(&mut rings, name, place);
             if is_same(&cached.trees, view) {
-                return cached.state.ring.clone();
+                let state = &cached.state;
+                self.warnings.check(state.tags, state.members());
+                return state.ring.clone();
             }
+
             let base = cached.trees.clone();
             drop(rings);
             let mut removed = Vec::new();
@@ -127,11 +136,14 @@ impl<I: Identity> RingCache<I> {
                     );
                 });
             }
+
             rings = lock(&self.named);
             let cached = self.named_ring(&mut rings, name, place);
             // Otherwise another thread has changed the ring meanwhile.
             if is_same(&cached.trees, &base) {
-                cached.state.update(&removed, &Vec::from_iter(&added));
+                cached
+                    .state
+                    .update(&removed, &added.iter().collect::<Vec<_>>());
                 (self.share)(&mut cached.state.ring);
                 cached.trees.clone_from(view);
             }

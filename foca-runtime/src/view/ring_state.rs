@@ -9,6 +9,7 @@ use foca_ring::{Ring, RingNode};
 use siphasher::sip::SipHasher13;
 
 use crate::MemberView;
+use crate::view::ring_tags::TagCounts;
 use crate::view::treap;
 
 /// An entry of a view. It is immutable and shared between views, so its memory address identifies
@@ -39,6 +40,7 @@ pub(crate) struct RingState<I> {
     pub(crate) ring: Ring<MemberView<I>>,
     /// All members, including those that `ring` omits because another member holds their name.
     members: BTreeMap<Key, Entry<I>>,
+    pub(crate) tags: TagCounts,
     place: Placement<I>,
 }
 
@@ -46,7 +48,9 @@ impl<I: Identity> RingState<I> {
     /// Builds a ring from members that are in [`ring_order`].
     pub(crate) fn new(entries: &[&Entry<I>], place: Placement<I>) -> Self {
         let mut members = Vec::with_capacity(entries.len());
+        let mut tags = TagCounts::default();
         let ring = Ring::new(entries.iter().map(|entry| {
+            tags.add(entry);
             let node = place(entry);
             members.push((Key::new(entry, &node), Arc::clone(entry)));
             (node, MemberView::clone(entry))
@@ -54,8 +58,13 @@ impl<I: Identity> RingState<I> {
         Self {
             ring,
             members: members.into_iter().collect(),
+            tags,
             place,
         }
+    }
+
+    pub(crate) fn members(&self) -> impl Iterator<Item = &MemberView<I>> + Clone {
+        self.members.values().map(|entry| &**entry)
     }
 
     /// Removes and adds members, with the same result as a new build. Entries in `removed` that the
@@ -65,20 +74,24 @@ impl<I: Identity> RingState<I> {
             *self = Self::new(added, self.place);
             return;
         }
+
         let mut changed_names = BTreeSet::new();
         for entry in removed {
             let node = (self.place)(entry);
             let key = Key::new(entry, &node);
             if self.members.remove(&key).is_some() {
                 self.ring.remove(node.name());
+                self.tags.remove(entry);
                 changed_names.insert(key.name_hash);
             }
         }
         for entry in added {
             let key = Key::new(entry, &(self.place)(entry));
             self.members.insert(key, Arc::clone(entry));
+            self.tags.add(entry);
             changed_names.insert(key.name_hash);
         }
+
         // All members with a changed name compete for it again.
         for name_hash in changed_names {
             let key = |entry_addr| Key {

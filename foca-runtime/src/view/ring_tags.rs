@@ -1,0 +1,209 @@
+//! Warnings about `zone` and `weight` tags that give a member an unintended share of a ring.
+//!
+//! Departed members are ignored, because their tags may never have arrived, and cannot be
+//! corrected. Pending members are in no ring.
+
+use std::sync::Mutex;
+use std::time::Instant;
+
+use foca_core::Identity;
+use tracing::warn;
+
+use crate::MemberView;
+use crate::log_throttle::LOG_INTERVAL;
+use crate::notify::lock;
+
+/// Counts of a ring's active members, so that checking a correct ring needs no scan.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct TagCounts {
+    active: usize,
+    without_zone: usize,
+    invalid_weight: usize,
+}
+
+impl TagCounts {
+    pub(crate) fn add<I>(&mut self, member: &MemberView<I>) {
+        self.active += usize::from(member.state.is_active());
+        self.without_zone += usize::from(lacks_zone(member));
+        self.invalid_weight += usize::from(has_invalid_weight(member));
+    }
+
+    pub(crate) fn remove<I>(&mut self, member: &MemberView<I>) {
+        self.active -= usize::from(member.state.is_active());
+        self.without_zone -= usize::from(lacks_zone(member));
+        self.invalid_weight -= usize::from(has_invalid_weight(member));
+    }
+}
+
+fn lacks_zone<I>(member: &MemberView<I>) -> bool {
+    member.state.is_active() && member.tag("zone").is_empty()
+}
+
+fn has_invalid_weight<I>(member: &MemberView<I>) -> bool {
+    let tag = member.tag("weight");
+    let is_valid = |weight: f64| weight.is_finite() && weight > 0.0;
+    member.state.is_active() && !tag.is_empty() && !tag.parse().is_ok_and(is_valid)
+}
+
+/// The times of the last warnings, which all rings of a node share.
+pub(crate) struct TagWarnings {
+    zone: Mutex<Option<Instant>>,
+    weight: Mutex<Option<Instant>>,
+}
+
+impl TagWarnings {
+    pub(crate) const fn new() -> Self {
+        Self {
+            zone: Mutex::new(None),
+            weight: Mutex::new(None),
+        }
+    }
+
+    /// Logs each mistake in a ring at most once per [`LOG_INTERVAL`], and names one of its members.
+    pub(crate) fn check<'a, I: Identity + 'a>(
+        &self,
+        counts: TagCounts,
+        members: impl Iterator<Item = &'a MemberView<I>> + Clone,
+    ) {
+        if (1..counts.active).contains(&counts.without_zone)
+            && admit(&self.zone)
+            && let Some(member) = members.clone().find(|member| lacks_zone(member))
+        {
+            warn!(
+                "the tag `zone` is missing on {} of a ring's {} members, such as {:?} at {:?}: they \
+                 count as one more zone, which can get a replica of every key",
+                counts.without_zone,
+                counts.active,
+                member.short_name(),
+                member.id.addr(),
+            );
+        }
+
+        if counts.invalid_weight > 0
+            && admit(&self.weight)
+            && let Some(member) = members.clone().find(|member| has_invalid_weight(member))
+        {
+            warn!(
+                "the tag `weight` is not a positive number on {} of a ring's {} members, such as \
+                 {:?} at {:?}: it counts as 1",
+                counts.invalid_weight,
+                counts.active,
+                member.short_name(),
+                member.id.addr(),
+            );
+        }
+    }
+}
+
+/// Returns whether a warning is due, and if so records its time.
+fn admit(last: &Mutex<Option<Instant>>) -> bool {
+    let mut last = lock(last);
+    let is_due = last.is_none_or(|last| last.elapsed() >= LOG_INTERVAL);
+    if is_due {
+        *last = Some(Instant::now());
+    }
+    is_due
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, Read as _};
+    use std::net::SocketAddr;
+    use std::sync::Arc;
+
+    use foca_core::State;
+
+    use super::*;
+    use crate::metadata::tags::LocalMetadata;
+    use crate::view::treap;
+    use crate::{NodeId, View};
+
+    fn member(port: u16, zone: &str, weight: &str) -> MemberView {
+        let tags = [("zone", zone), ("weight", weight)];
+        let own = LocalMetadata {
+            name: Some(format!("db{port}")),
+            tags: tags.map(|(key, tag)| (key.into(), tag.into())).into(),
+            ..LocalMetadata::default()
+        };
+        let value = own.to_value().expect("it is short").into();
+        let id = NodeId::new(SocketAddr::from(([10, 0, 0, 1], port)), 1);
+        MemberView::new(id, State::Alive, false).with_meta(Some(&value), &Arc::default())
+    }
+
+    /// Returns a view that is large enough for its rings to be updated rather than rebuilt.
+    fn cluster(zone: &str) -> View {
+        let mut view = View::new();
+        (1..20).for_each(|port| view.insert(member(port, zone, "")));
+        view
+    }
+
+    /// Returns what a named and an unnamed ring log, which must be the same.
+    fn warnings(view: &View) -> String {
+        let [named, unnamed] = [
+            logged(view, || drop(view.cached_ring("all", |_| true))),
+            logged(view, || drop(view.ring(|_| true))),
+        ];
+        assert_eq!(named, unnamed);
+        named
+    }
+
+    /// Requests a ring three times, as if no warning had been logged before.
+    fn logged(view: &View, request: impl Fn()) -> String {
+        *lock(&view.rings.warnings.zone) = None;
+        *lock(&view.rings.warnings.weight) = None;
+        let (mut reader, writer) = io::pipe().unwrap();
+        let subscriber = tracing_subscriber::fmt().without_time();
+        let subscriber = subscriber.with_writer(Arc::new(writer)).finish();
+        tracing::subscriber::with_default(subscriber, || (0..3).for_each(|_| request()));
+        let mut text = String::new();
+        reader.read_to_string(&mut text).unwrap();
+        text
+    }
+
+    #[test]
+    fn missing_zone_is_logged_until_it_is_set() {
+        assert_eq!(warnings(&cluster("")), "");
+        let mut view = cluster("a");
+        assert_eq!(warnings(&view), "");
+
+        view.insert(member(20, "", ""));
+        let text = warnings(&view);
+        let expected = "`zone` is missing on 1 of a ring's 20 members, such as \"db20\"";
+        assert!(text.contains(expected), "{text}");
+        assert_eq!(text.lines().count(), 1);
+
+        view.insert(member(20, "b", ""));
+        assert_eq!(warnings(&view), "");
+    }
+
+    #[test]
+    fn invalid_weight_is_logged_until_it_is_corrected() {
+        let mut view = cluster("a");
+        for invalid in ["0", "-1", "NaN", "inf", "1e999", "1,5", "heavy"] {
+            view.insert(member(20, "a", invalid));
+            let text = warnings(&view);
+            assert!(text.contains("`weight`") && text.contains("db20"), "{text}");
+            assert_eq!(text.lines().count(), 1);
+
+            view.insert(member(20, "a", "0.5"));
+            assert_eq!(warnings(&view), "");
+        }
+    }
+
+    #[test]
+    fn members_whose_tags_have_not_arrived_are_not_logged() {
+        let mut view = cluster("a");
+        view.insert(member(20, "", "").pending(None));
+        let departed = member(21, "", "").pending(None).to_departed(State::Down);
+        treap::insert(&mut view.gone, treap::entry(departed));
+        assert_eq!(warnings(&view), "");
+    }
+
+    #[test]
+    fn members_outside_the_ring_are_not_logged() {
+        let mut view = cluster("a");
+        view.insert(member(20, "", "0"));
+        let request = || drop(view.ring(|member| member.name() != "db20"));
+        assert_eq!(logged(&view, request), "");
+    }
+}
