@@ -127,6 +127,7 @@ async fn run(
 ) -> Run {
     sleep(WARM_UP).await;
     let before = transport.statistics();
+
     let mut changes = Vec::new();
     let mut delays = Vec::new();
     let start = Instant::now();
@@ -148,11 +149,14 @@ async fn run(
         sleep(POLL_INTERVAL).await;
         poll_changes(members, &mut changes, &mut delays).await;
     }
+
+    // The last changes get time to spread, but that traffic is not measured.
     let after = transport.statistics();
     for _ in 0..100 {
         sleep(POLL_INTERVAL).await;
         poll_changes(members, &mut changes, &mut delays).await;
     }
+
     Run {
         datagrams: after.num_messages_total - before.num_messages_total,
         bytes: after.num_bytes_total - before.num_bytes_total,

@@ -70,6 +70,7 @@ pub(crate) fn ours(workload: Workload, settings: &MetaSettings) -> Cost {
         latency: latency..=latency,
         ..Link::default()
     });
+
     let Workload {
         members,
         changes_per_second,
@@ -83,6 +84,7 @@ pub(crate) fn ours(workload: Workload, settings: &MetaSettings) -> Cost {
         network.insert(address(node), host);
     }
     network.run_for(WARM_UP);
+
     let before = network.stats();
     let mut changed = Changed::new();
     for change in 1..=changes_per_second * MEASURED.as_secs() as usize {
@@ -97,6 +99,8 @@ pub(crate) fn ours(workload: Workload, settings: &MetaSettings) -> Cost {
             .push((change, network.now()));
         network.run_for(Duration::from_secs(1) / changes_per_second as u32);
     }
+
+    // Read the traffic first, because `delays` runs the network further.
     let datagrams = network.stats().datagrams_sent - before.datagrams_sent;
     let bytes = network.stats().bytes_sent - before.bytes_sent;
     let (delays, missing) = delays(&mut network, &changed);

@@ -83,6 +83,7 @@ impl Node {
         let join_timeout = seconds("join_timeout", options.join_timeout)?;
         let retain_departed = seconds("retain_departed", options.retain_departed)?;
         let config = crate::tuning::config(&options)?;
+
         let addresses =
             address::parse(&options.addr, options.advertise.as_deref(), &options.seeds)?
                 // `join` blocks an event loop, so it must not wait forever.
@@ -91,6 +92,7 @@ impl Node {
         let sockets = arguments::bind(py, bind_addr, &options.transport)?;
         let (log, to_log) = Log::new()?;
         let addr = address::advertised(py, &addresses, sockets.local_addr(), &log, &to_log)?;
+
         let mut node = addresses
             .node_config(addr)
             .config(config)
@@ -115,6 +117,8 @@ impl Node {
         if let Some(secret) = &options.secret {
             node = node.secret(&**secret);
         }
+
+        // A forked child finds its copies of the sockets by these, in order to close them.
         let mut files = Vec::new();
         if let Some(socket) = sockets.udp() {
             files.push(device_and_inode(socket.try_clone()?)?);
@@ -123,6 +127,7 @@ impl Node {
             files.push(device_and_inode(listener.try_clone()?)?);
         }
         let listener = sockets.tcp().map(|_| sockets.local_addr());
+
         let mut discovery = None;
         if let Some(path) = options.folder {
             let raised = |error| os_error(py, error, &path.display().to_string());
@@ -132,6 +137,7 @@ impl Node {
             discovery = Some(DiscoveryWatch::new(folder, own));
         }
         let lock_file = discovery.as_ref().map(|watch| Arc::clone(&watch.lock_file));
+
         let started = start(sockets, discovery, node, to_log);
         let (handle, lifecycle) = started.map_err(arguments::start_error)?;
         Ok(Self {

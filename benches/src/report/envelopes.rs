@@ -22,6 +22,7 @@ pub(super) fn section(effort: Effort) -> String {
         "goal",
         "",
     ]);
+
     for payload in PAYLOADS {
         for (name, operation) in [("seal", Operation::Seal), ("open", Operation::Open)] {
             eprintln!("envelopes: {payload} bytes");
@@ -31,6 +32,8 @@ pub(super) fn section(effort: Effort) -> String {
             let medians = time_interleaved(&mut workloads, effort.budget());
             let checked = medians[0];
             let sealed = medians[1];
+
+            // Only the first payload size has a goal.
             let goal = format!("at most {} µs", digits(GOAL * 1e6));
             let goal = (payload == PAYLOADS[0]).then_some((goal, Some(sealed <= GOAL)));
             let [goal, met] = judge(goal);

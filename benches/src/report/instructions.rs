@@ -133,12 +133,16 @@ fn count_in(
     if !output.status.success() {
         return Err(format!("valgrind failed with {}", output.status));
     }
+
+    // The program prints the number of runs of each row.
     let text = String::from_utf8_lossy(&output.stdout);
     let runs: Vec<f64> = text.lines().filter_map(|line| line.parse().ok()).collect();
     let wanted = wanted(rows).count();
     if runs.len() != wanted {
         return Err(format!("{} of {wanted} rows were run", runs.len()));
     }
+
+    // Callgrind writes one dump per row, numbered from 1.
     runs.iter()
         .enumerate()
         .map(|(index, runs)| {

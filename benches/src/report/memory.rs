@@ -67,12 +67,14 @@ pub(super) fn heap_section(effort: Effort) -> String {
         footprint::<Ours>(Implementation::Foca2, members),
         footprint::<Published>(Implementation::Published, members),
     ];
+
     let exactly = |bytes: f64| format!("{bytes:.1}");
     let row = |what: &str, figure: fn(&Footprint) -> f64, goal| {
         let name = format!("{what}, N={}", thousands(members as u64));
         let figures = figures.each_ref().map(figure);
         cells(&[name], figures.map(exactly), figures[0], goal)
     };
+
     let mut table = table(&["bytes of heap per member"]);
     table.row(row(
         "quiet, added one by one",
@@ -84,12 +86,14 @@ pub(super) fn heap_section(effort: Effort) -> String {
         |footprint| footprint.quiet,
         96.0,
     ));
+
     let name = format!("quiet, one by one, worst of all N from {MEMBERS_MIN} on");
     let worst = figures.each_ref().map(|footprint| {
         let (bytes, members) = footprint.worst;
         format!("{} (N={})", exactly(bytes), thousands(members as u64))
     });
     table.row(cells(&[name], worst, figures[0].worst.0, 140.0));
+
     table.row(row(
         "all in the backlog, merged at once",
         |footprint| footprint.backlog,

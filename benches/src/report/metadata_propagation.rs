@@ -33,6 +33,7 @@ pub(super) fn section(effort: Effort) -> String {
         "goal",
         "",
     ]);
+
     for nodes in sizes {
         let few = ours(*nodes, Changes::Few);
         table.row(cells(
@@ -48,6 +49,7 @@ pub(super) fn section(effort: Effort) -> String {
             let name = "chitchat 0.13";
             table.row(cells(*nodes, "1 % a second", name, &results, judge([])));
         }
+
         let all = ours(*nodes, Changes::All);
         table.row(cells(
             *nodes,
@@ -57,6 +59,7 @@ pub(super) fn section(effort: Effort) -> String {
             all_goal(*nodes, &all),
         ));
     }
+
     format!("{}\n\n{}", table.finish(), starts(sizes))
 }
 

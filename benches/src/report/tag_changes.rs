@@ -39,6 +39,7 @@ pub(super) fn section(effort: Effort) -> String {
         "goal",
         "",
     ]);
+
     for &(members, tags, changes_per_second, bytes, worst_seconds) in rows {
         let workload = Workload {
             members,
@@ -54,12 +55,14 @@ pub(super) fn section(effort: Effort) -> String {
             (format!("{worst_seconds} s"), Some(is_fresh)),
         ];
         table.row(cells(workload, "ours", cost, judge(goals)));
+
         if members == EQUALLY_STALE.0 {
             let mut settings = MetaSettings::default();
             settings.spread_bytes_per_second = EQUALLY_STALE.1;
             let cost = ours(workload, &settings);
             table.row(cells(workload, "ours, limited", cost, judge([])));
         }
+
         #[cfg(feature = "peers")]
         {
             let cost = crate::chitchat_adapter::tag_changes(workload);

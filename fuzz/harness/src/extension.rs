@@ -47,6 +47,7 @@ pub(crate) fn extension(bytes: &[u8]) {
     let mut meta = Meta::new(MetaSettings::default(), 1, now, &foca);
     meta.set(now, b"ours", &foca)
         .expect("value is within the size limit");
+
     let mut out = vec![0; foca.config().datagram_bytes_max];
     while !input.is_empty() {
         let content = input.length_prefixed();
@@ -60,6 +61,8 @@ pub(crate) fn extension(bytes: &[u8]) {
         if foca.handle_datagram(now, &out[..len]).is_ok() {
             meta.handle_extension(now, &mut foca);
         }
+
+        // No payload may cause an endless stream of responses.
         let responses = std::iter::from_fn(|| meta.poll_transmit(now, &mut foca, &mut out));
         assert!(responses.take(RESPONSES_MAX).count() < RESPONSES_MAX);
         if let Some(next) = meta.poll_timeout() {
@@ -67,6 +70,7 @@ pub(crate) fn extension(bytes: &[u8]) {
             meta.handle_timeout(now, &mut foca);
         }
     }
+
     let own = meta.get(&id(0).socket_addr(), &foca);
     assert!(own.is_some_and(|own| **own == *b"ours"));
     for n in 1..4 {
@@ -82,6 +86,8 @@ pub(crate) fn patch(bytes: &[u8]) {
     let now = Instant::ZERO;
     let (mut owner, mut foca) = (node(1), node(0));
     let mut meta = Meta::new(MetaSettings::default(), 1, now, &foca);
+
+    // Sends one entry from the owner, and returns the stored value and the count of patches.
     let mut deliver = |base: u8, version: u8, content: &[u8]| {
         let mut identity = [0; 32];
         let len = PostcardCodec.encode_identity(&id(1), &mut identity)?;
@@ -94,6 +100,7 @@ pub(crate) fn patch(bytes: &[u8]) {
         ]
         .concat();
         let payload = [&[0, 0, 130, entry.len() as u8][..], &entry].concat();
+
         let mut out = [0; 400];
         let sent = owner.send_extension(now, &id(0), 0, &mut out, |_, out| {
             out[..payload.len()].copy_from_slice(&payload);
@@ -105,8 +112,11 @@ pub(crate) fn patch(bytes: &[u8]) {
         let value = meta.get(&id(1).socket_addr(), &foca)?;
         Some((value.clone(), meta.stats().patches_applied))
     };
+
+    // A patch needs a stored value as its base.
     let first: Vec<u8> = (0..PATCH_BYTES_MAX as u8).collect();
     let (mut value, mut applied) = deliver(0, 3, &first).expect("the first value is stored");
+
     while !input.is_empty() {
         let [base, version, content @ ..] = input.length_prefixed() else {
             continue;

@@ -107,6 +107,7 @@ impl Schedule {
             // Check pending events before the node leaves or changes its identity.
             member.drain_events();
         }
+
         let foca = &mut member.foca;
         match step {
             34..36 => {

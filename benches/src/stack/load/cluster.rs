@@ -59,6 +59,8 @@ impl Cluster {
             members >= 3,
             "a restart needs the hub, the member and a witness"
         );
+
+        // The hub responds for all members, so the limits of one member must not apply to it.
         let first_id = |member| NodeId::new(load_addr(member), NodeId::numbered(0).generation());
         let protocol = Config::lan().with(|settings| {
             settings.replies_max = REPLIES_MAX;
@@ -70,6 +72,7 @@ impl Cluster {
             .config(protocol.expect("valid settings"))
             .meta_settings(meta_settings)
             .saved((1..members).map(|member| Member::alive(first_id(member))));
+
         let mut cluster = Self {
             hub: Node::new(config, Instant::ZERO).expect("a valid configuration"),
             members,
@@ -83,6 +86,7 @@ impl Cluster {
             outbox: VecDeque::new(),
             buffer: vec![0; usize::from(u16::MAX)],
         };
+
         for member in 1..members {
             cluster.publish_tags(member);
         }

@@ -68,6 +68,7 @@ impl Member for Node {
             handled,
         } = self;
         let now = Instant::from_micros(now);
+
         foca.handle_timeout(now);
         while let Some(event) = foca.poll_event() {
             meta.handle_event(now, &event, foca);
@@ -75,6 +76,7 @@ impl Member for Node {
         if meta.poll_timeout().is_some_and(|due| due <= now) {
             meta.handle_timeout(now, foca);
         }
+
         while let Some(addr) = meta.poll_change() {
             black_box(meta.get(&addr, foca));
         }
@@ -85,6 +87,7 @@ impl Member for Node {
             assert!(meta.respond(&query, 0, b"21.5", foca).is_ok());
             *handled += 1;
         }
+
         let mut buffer = [0; 1_232];
         while let Some(transmit) = foca.poll_transmit(now, &mut buffer) {
             network.send(*transmit.to, &buffer[..transmit.len]);
