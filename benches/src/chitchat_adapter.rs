@@ -177,9 +177,10 @@ async fn poll_changes(
                 let state = chitchat.node_state(&id);
                 state.is_some_and(|state| state.max_version() >= change.version)
             });
-            match knows.await {
-                true => delays.push(change.since.elapsed()),
-                false => change.unaware.push(other),
+            if knows.await {
+                delays.push(change.since.elapsed());
+            } else {
+                change.unaware.push(other);
             }
         }
     }

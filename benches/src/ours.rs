@@ -152,9 +152,10 @@ fn alive<I: BenchIdentity>(others: &[I], incarnation: u32) -> impl Iterator<Item
 }
 
 fn config(implementation: Implementation, mode: Mode) -> Config {
-    let lan = match implementation == Implementation::Foca2 {
-        true => Config::lan().foca2(),
-        false => Config::lan(),
+    let lan = if implementation == Implementation::Foca2 {
+        Config::lan().foca2()
+    } else {
+        Config::lan()
     };
     let datagram_bytes_max = match lan.wire {
         Wire::Foca2 => bench_node::DATAGRAM_BYTES_MAX,

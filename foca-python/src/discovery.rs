@@ -127,9 +127,12 @@ impl DiscoveryDir {
         if !self.members(|addr| addr != own)?.is_empty() {
             node = node.seed_names([self.seed_name()]);
         }
-        Ok(node.resolver(move |seed| match seed == self.seed_name() {
-            true => self.members(|_| true),
-            false => Ok(seed.to_socket_addrs()?.collect()),
+        Ok(node.resolver(move |seed| {
+            if seed == self.seed_name() {
+                self.members(|_| true)
+            } else {
+                Ok(seed.to_socket_addrs()?.collect())
+            }
         }))
     }
 }

@@ -42,9 +42,10 @@ use crate::ring::Ring;
 const DEFUNCT: &str = "this node is defunct: another process uses or spoofs its address";
 
 fn meta_error(error: MetaError) -> PyErr {
-    match error == MetaError::Stopped {
-        true => EndedError::new_err(error.to_string()),
-        false => PyValueError::new_err(format!("tags: {error}")),
+    if error == MetaError::Stopped {
+        EndedError::new_err(error.to_string())
+    } else {
+        PyValueError::new_err(format!("tags: {error}"))
     }
 }
 
@@ -155,9 +156,10 @@ impl Node {
     #[getter]
     fn addr(&self) -> String {
         // In a forked child, the node's lock may be held forever.
-        match self.lifecycle.is_here() {
-            true => self.handle.identity().socket_addr().to_string(),
-            false => self.first_addr.to_string(),
+        if self.lifecycle.is_here() {
+            self.handle.identity().socket_addr().to_string()
+        } else {
+            self.first_addr.to_string()
         }
     }
 

@@ -162,9 +162,12 @@ impl<T> Ring<T> {
         while owners.len() < count {
             let is_free = |zone: &str| owners.iter().all(|owner| owner.node.zone != zone);
             let has_free_zone = self.chunks.iter().any(|chunk| chunk.zones().any(is_free));
-            let next = self.cheapest(key, |member| match has_free_zone {
-                true => is_free(&member.node.zone),
-                false => owners.iter().all(|owner| !ptr::eq(*owner, member)),
+            let next = self.cheapest(key, |member| {
+                if has_free_zone {
+                    is_free(&member.node.zone)
+                } else {
+                    owners.iter().all(|owner| !ptr::eq(*owner, member))
+                }
             });
             match next {
                 Some(next) => owners.push(next),

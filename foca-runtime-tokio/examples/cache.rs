@@ -171,9 +171,10 @@ fn transfer(values: &Values, before: &Ring, after: &Ring) -> bool {
         let owners = after.owners(&key, REPLICAS);
         let is_owner = owners.iter().any(|owner| owner.is_me);
         // Before it drops a value, a member makes sure that all owners have it.
-        let receivers = match is_owner {
-            true => after.moved(before, &key, REPLICAS),
-            false => owners,
+        let receivers = if is_owner {
+            after.moved(before, &key, REPLICAS)
+        } else {
+            owners
         };
         let write = format!("{key}={value}\n{written}");
         for owner in receivers {

@@ -15,9 +15,10 @@ pub(super) fn describe() -> String {
         .ok()
         .and_then(|output| String::from_utf8(output.stdout).ok())
         .map_or_else(|| "unknown compiler".to_owned(), |text| version(&text));
-    let profile = match cfg!(debug_assertions) {
-        true => "a build with debug assertions, whose figures mean nothing",
-        false => "`opt-level = 3, lto = \"fat\", codegen-units = 1`",
+    let profile = if cfg!(debug_assertions) {
+        "a build with debug assertions, whose figures mean nothing"
+    } else {
+        "`opt-level = 3, lto = \"fat\", codegen-units = 1`"
     };
     format!("Measured on: {processor}, {cores} cores; {compiler}; {profile}.")
 }

@@ -63,9 +63,10 @@ impl<'a> Contender<'a> {
             runs *= 2;
             elapsed = time(workload, runs);
         }
-        let samples = match elapsed >= RUN_LONG {
-            true => vec![elapsed.as_secs_f64() / runs as f64],
-            false => Vec::new(),
+        let samples = if elapsed >= RUN_LONG {
+            vec![elapsed.as_secs_f64() / runs as f64]
+        } else {
+            Vec::new()
         };
         Self {
             workload,

@@ -67,9 +67,10 @@ fn sealed(random: u64) -> Box<dyn Envelope> {
 
 impl Workload for EnvelopeWorkload {
     fn runs_left(&self) -> u64 {
-        match self.opens {
-            true => self.prepared.len() as u64,
-            false => u64::MAX,
+        if self.opens {
+            self.prepared.len() as u64
+        } else {
+            u64::MAX
         }
     }
 

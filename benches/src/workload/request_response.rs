@@ -51,9 +51,10 @@ pub(super) fn announce<P: BenchNode>(
     members: usize,
 ) -> Exchange<P> {
     let full = (members - 1).min(MEMBERS_LONG);
-    let expected = match implementation == Implementation::Ours {
-        true => 1..=full,
-        false => full..=full,
+    let expected = if implementation == Implementation::Ours {
+        1..=full
+    } else {
+        full..=full
     };
     let is_feed = |decoded: &Decoded| {
         matches!(decoded.message, Message::Feed { .. }) && expected.contains(&decoded.members)

@@ -27,9 +27,10 @@ pub fn discover(node: &Handle) -> Channel {
             let serving = update.view.iter().filter(|member| is_serving(member));
             let after = BTreeSet::from_iter(serving.filter_map(grpc_addr));
             for &addr in after.symmetric_difference(&before) {
-                let change = match after.contains(&addr) {
-                    true => Change::Insert(addr, endpoint(addr)),
-                    false => Change::Remove(addr),
+                let change = if after.contains(&addr) {
+                    Change::Insert(addr, endpoint(addr))
+                } else {
+                    Change::Remove(addr)
                 };
                 if changes.send(change).await.is_err() {
                     return;

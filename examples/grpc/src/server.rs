@@ -205,9 +205,10 @@ impl Kv for Server {
         let mut slot = self.slot(request.shard).await?;
         // After a partition, the sender's copy may have more writes. Then fetch it.
         slot.is_held &= slot.copy.version >= request.version;
-        match slot.is_held {
-            true => Ok(Response::new(())),
-            false => Err(Status::unavailable("the owner has not fetched the shard")),
+        if slot.is_held {
+            Ok(Response::new(()))
+        } else {
+            Err(Status::unavailable("the owner has not fetched the shard"))
         }
     }
 }

@@ -295,9 +295,10 @@ impl Cluster {
 
     /// Returns the hub's record of a member, which may be the hub itself.
     fn record(&self, addr: SocketAddr) -> Option<Member<NodeId>> {
-        match addr.ip() == FIRST_IP {
-            true => Some(Member::alive(*self.hub.identity())),
-            false => self.hub.member(&addr).cloned(),
+        if addr.ip() == FIRST_IP {
+            Some(Member::alive(*self.hub.identity()))
+        } else {
+            self.hub.member(&addr).cloned()
         }
     }
 }
