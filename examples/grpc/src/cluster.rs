@@ -24,7 +24,7 @@ pub async fn start(bind: &str, seeds: &[String], grpc_port: Option<u16>) -> Resu
     .await?;
     // A server that is alone creates all shards, which only a seed should do.
     let is_alone = node.ready().await?.len() == 1;
-    let statuses = Vec::from_iter(node.seeds().into_iter().map(|(_, status)| status));
+    let statuses: Vec<_> = node.seeds().into_iter().map(|(_, status)| status).collect();
     if is_alone && !statuses.is_empty() && !statuses.contains(&SeedStatus::Local) {
         return Err(format!("no seed responded: {}", seeds.join(", ")).into());
     }

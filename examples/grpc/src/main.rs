@@ -75,7 +75,8 @@ async fn run_client(bind: &str, seeds: &[String]) -> Result<()> {
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    match &Vec::from_iter(std::env::args().skip(1))[..] {
+    let args: Vec<_> = std::env::args().skip(1).collect();
+    match &args[..] {
         [role, bind, seeds @ ..] if role == "server" => run_server(bind, seeds).await,
         [role, bind, seeds @ ..] if role == "client" && !seeds.is_empty() => {
             run_client(bind, seeds).await

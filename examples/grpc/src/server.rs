@@ -117,7 +117,11 @@ impl Server {
             owner,
         };
         // Views can skip steps, so an earlier ring would not reliably name the previous holder.
-        let peers = Vec::from_iter(view.iter().filter(|m| !m.is_me).filter_map(grpc_addr));
+        let peers: Vec<_> = view
+            .iter()
+            .filter(|m| !m.is_me)
+            .filter_map(grpc_addr)
+            .collect();
         for addr in peers {
             let copy = self.peer(addr).await.fetch(request.clone()).await?;
             if copy.get_ref().version > slot.copy.version {

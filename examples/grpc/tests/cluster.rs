@@ -428,7 +428,7 @@ async fn read_from(holder: &Handle, channel: &Channel, key: &str) -> Option<Stri
 async fn shard_that_takes_twelve_seconds_still_moves() {
     let first = start_slow_server(None).await;
     let channel = discover(&first);
-    let keys = Vec::from_iter(keys_in("large", 0).take(13));
+    let keys: Vec<_> = keys_in("large", 0).take(13).collect();
     for (index, key) in keys.iter().enumerate() {
         let value = "x".repeat(if index == 0 { 1 } else { 100_000 });
         let reply = execute(&first, &channel, key, Some(&value)).await;

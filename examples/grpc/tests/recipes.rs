@@ -62,7 +62,7 @@ fn export_metrics(node: &Handle) {
 fn export(prefix: &str, readings: impl Iterator<Item = Metric>) {
     for metric in readings {
         let name = format!("{prefix}_{}", metric.name);
-        let labels = Vec::from_iter(metric.kind.map(|kind| ("kind", kind)));
+        let labels: Vec<_> = metric.kind.iter().map(|&kind| ("kind", kind)).collect();
         match metric.value {
             Reading::Count(count) => metrics::counter!(name + "_total", &labels).absolute(count),
             Reading::Gauge(value) => metrics::gauge!(name, &labels).set(value),
@@ -101,7 +101,10 @@ async fn start(role: &str, seed: Option<&Handle>) -> Result<Handle> {
 #[test]
 fn page_shows_this_code() {
     let page = include_str!("../../../docs/RECIPES.md");
-    let blocks = Vec::from_iter(page.split("```").filter_map(|b| b.strip_prefix("rust\n")));
+    let blocks: Vec<_> = page
+        .split("```")
+        .filter_map(|b| b.strip_prefix("rust\n"))
+        .collect();
     assert_eq!(blocks.len(), 6);
     let sources = [
         include_str!("recipes.rs"),

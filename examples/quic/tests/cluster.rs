@@ -147,10 +147,8 @@ async fn untrusted_key_is_not_admitted() {
 
     let member = trusted.start("web", directory([&seed, &trusted]), &seed);
     wait_for_role(&node, &trusted, "web").await;
-    assert_eq!(
-        Vec::from_iter(node.all_members().iter().map(|peer| peer.id)),
-        [member.identity()]
-    );
+    let peers: Vec<_> = node.all_members().iter().map(|peer| peer.id).collect();
+    assert_eq!(peers, [member.identity()]);
     assert_eq!(outsider.members_count(), 0);
 }
 

@@ -165,7 +165,9 @@ async fn keyed_cluster_has_every_feature() {
 
     let owners = nodes.each_ref().map(|node| {
         let ring = node.view().ring(|_| true);
-        Vec::from_iter((0..60).map(|n| ring.owners(format!("{n}").as_str(), 1)[0].id))
+        (0..60)
+            .map(|n| ring.owners(format!("{n}").as_str(), 1)[0].id)
+            .collect::<Vec<_>>()
     });
     assert!(owners[0] == owners[1] && owners[1] == owners[2]);
     assert!([1, 2, 3].iter().all(|n| owners[0].contains(&id(*n))));
@@ -277,7 +279,9 @@ async fn datagrams_fit_the_transport() {
         bytes_max: Some(300),
         ..Script::default()
     };
-    let nodes = Vec::from_iter((1..=12).map(|n| start_at(&network, key(n), config(n), script())));
+    let nodes: Vec<_> = (1..=12)
+        .map(|n| start_at(&network, key(n), config(n), script()))
+        .collect();
     nodes[0].0.set_config(Config::lan()).expect("a preset");
     sleep(30 * SECOND).await;
     for (node, script) in &nodes {
