@@ -11,7 +11,7 @@
 use std::collections::HashMap;
 use std::error::Error;
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use foca_http::{Limits, StatusService, serve};
 use foca_runtime_tokio::metadata::NamedEvent;
@@ -24,7 +24,7 @@ use tokio::signal::unix::{SignalKind, signal};
 #[cfg(windows)]
 use tokio::signal::windows::ctrl_close;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 type Builder = NodeConfig<NodeId, PostcardCodec>;
@@ -75,28 +75,61 @@ async fn nearest_owner(node: &Handle, word: &str) -> Option<(NodeId, Option<Dura
     Some((nearest.id, node.rtt(nearest)))
 }
 
-const HOUR: Duration = Duration::from_secs(3600);
-
-async fn lead(node: &Handle, period: Duration, job: fn(&Handle) -> Result<()>) -> Result<()> {
+/// Runs `job` on the leader at each *tick*, a multiple of `period` seconds on the wall clock.
+async fn lead<J>(node: &Handle, clock: impl Fn() -> u64, period: u64, job: J) -> Result<()>
+where
+    J: Fn(&Handle, u64) -> Result<()> + Clone + Send + 'static,
+{
     let mut election = node.election(|member| member.tag("role") == "counter");
+    let mut last = clock() / period * period;
     loop {
-        election.elected().await?;
-        sleep(period).await;
-        // Another member may have taken over meanwhile.
-        if election.leadership().is_none() {
+        // One long sleep would not notice a step of the wall clock.
+        tokio::select! {
+            changed = election.changed() => changed?,
+            () = sleep(Duration::from_millis(100)) => {}
+        }
+        let now = clock();
+        let tick = now / period * period;
+        // The second test keeps a small step backwards from repeating a tick.
+        if tick == last || tick + period == last {
             continue;
         }
-        let node = node.clone();
-        let outcome = spawn_blocking(move || job(&node)).await;
-        if let Err(error) = outcome.unwrap_or_else(|panic| Err(panic.into())) {
-            eprintln!("the job failed: {error}");
+
+        if now - tick > 30 {
+            eprintln!("skipped tick {tick}: over 30 s late");
+            last = tick;
+            continue;
+        }
+        // During a handover, the tick waits for the next leader.
+        let Some(leader) = election.leader() else {
+            continue;
+        };
+        last = tick;
+        if !leader.is_me {
+            continue;
+        }
+
+        let (node, job) = (node.clone(), job.clone());
+        let run = spawn_blocking(move || job(&node, tick));
+        let outcome = timeout(Duration::from_secs(period) / 2, run).await;
+        if !matches!(outcome, Ok(Ok(Ok(())))) {
+            eprintln!("the job failed: {outcome:?}");
+            // A peer that has not yet seen the tick would otherwise run it again.
+            sleep(Duration::from_secs(2)).await;
+            election.step_down();
         }
     }
 }
 
+const HOUR: u64 = 3600;
+
+fn unix_time() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}
+
 /// The leader's job. It may block, for example to write a report first.
-fn reset(node: &Handle) -> Result<()> {
-    Ok(node.send_event(&NamedEvent::new("reset", ""))?)
+fn reset(node: &Handle, tick: u64) -> Result<()> {
+    Ok(node.send_event(&NamedEvent::new("reset", tick.to_string()))?)
 }
 
 async fn count(node: &Handle, word: &str) -> Result<u64> {
@@ -154,7 +187,7 @@ async fn terminated() -> io::Result<()> {
 async fn run(node: &Handle, listener: TcpListener) -> Result<()> {
     let outcome = tokio::select! {
         outcome = log_changes(node) => outcome,
-        outcome = lead(node, HOUR, reset) => outcome,
+        outcome = lead(node, unix_time, HOUR, reset) => outcome,
         outcome = serve_dashboard(node, listener) => outcome,
         outcome = terminated() => outcome.map_err(Into::into),
         outcome = tokio::signal::ctrl_c() => outcome.map_err(Into::into),
@@ -273,16 +306,16 @@ mod simulation {
     }
 }
 
+#[cfg(test)]
+mod job_tests;
+
 #[cfg(all(test, unix))]
 mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::{SocketAddr, TcpStream};
     use std::process::{self, Command};
-    use std::thread;
-    use std::time::Instant;
 
     use foca_runtime_tokio::QueryError;
-    use tokio::time::timeout;
 
     use super::*;
 
@@ -365,56 +398,19 @@ mod tests {
         timeout(TIMEOUT, test).await?
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn leader_resets_after_an_hour() -> Result<()> {
+    #[tokio::test]
+    async fn leader_resets_at_a_multiple_of_the_period() -> Result<()> {
         let node = start("a", "127.0.0.1:0", &[]).await?;
         let mut events = node.user_events::<NamedEvent>();
-        tokio::select! {
-            outcome = lead(&node, HOUR, reset) => outcome?,
-            event = events.next() => assert_eq!(event.ok_or("no event")?.value.name, "reset"),
-            () = sleep(Duration::from_secs(3610)) => panic!("no reset"),
-        }
-        Ok(())
-    }
-
-    /// Counts its runs in the tag `runs`, blocks until a peer echoes that number, and fails.
-    fn slow_job(node: &Handle) -> Result<()> {
-        let runs = node.view().me().and_then(|me| me.tag("runs").parse().ok());
-        let runs = (runs.unwrap_or(0) + 1).to_string();
-        node.set_tag("runs", &runs)?;
-        let start = Instant::now();
-        while !node.view().iter().any(|member| member.tag("seen") == runs) {
-            assert!(start.elapsed() < TIMEOUT / 2, "the driver is blocked");
-            thread::sleep(Duration::from_millis(10));
-        }
-        Err("no disk".into())
-    }
-
-    /// The runtime has one thread, which both drivers need while the job blocks.
-    #[tokio::test]
-    async fn slow_or_failed_job_stops_neither_the_driver_nor_the_loop() -> Result<()> {
-        let a = start("a", "127.0.0.1:0", &[]).await?;
-        let seeds = [a.identity().socket_addr().to_string()];
-        let b = start("b", "127.0.0.1:0", &seeds).await?;
-        let observe = async {
-            for runs in ["1", "2"] {
-                let is_running = |view: &View| view.iter().any(|m| m.tag("runs") == runs);
-                b.wait_until(is_running).await?;
-                count(&b, "apple").await?;
-                b.set_tag("seen", runs)?;
-            }
-            // The runtime cannot shut down before the second run has seen its echo.
-            let has_echo = |view: &View| view.iter().any(|m| m.tag("seen") == "2");
-            a.wait_until(has_echo).await?;
-            assert!(b.view().me().is_some_and(|me| me.tag("runs").is_empty()));
-            Ok(())
+        let started = unix_time();
+        let event = tokio::select! {
+            outcome = lead(&node, unix_time, 2, reset) => panic!("the loop ended: {outcome:?}"),
+            event = timeout(TIMEOUT, events.next()) => event?.ok_or("no event")?.value,
         };
-        let period = Duration::from_millis(100);
-        tokio::select! {
-            outcome = lead(&a, period, slow_job) => panic!("the leader stopped: {outcome:?}"),
-            outcome = lead(&b, period, slow_job) => panic!("the follower stopped: {outcome:?}"),
-            outcome = timeout(TIMEOUT, observe) => outcome?,
-        }
+        let tick: u64 = String::from_utf8(event.payload)?.parse()?;
+        assert_eq!((&*event.name, tick % 2), ("reset", 0));
+        assert!((started + 1..=unix_time()).contains(&tick));
+        Ok(())
     }
 
     #[tokio::test]
@@ -436,7 +432,7 @@ mod tests {
                 let node = start("a", "127.0.0.1:0", &seeds).await?;
                 wait_for_words(&node, 1).await?;
                 // The leave has to flush this event, and so takes longer.
-                reset(&node)?;
+                reset(&node, 0)?;
                 node.leave_gracefully(TIMEOUT).await?;
             }
             Ok(())
