@@ -10,7 +10,7 @@ use siphasher::sip::SipHasher13;
 use crate::driver::stats::DriverStats;
 use crate::prometheus::{MetricKind, PrometheusWriter};
 use crate::view::json::{state_name, unix_seconds};
-use crate::{Addressable, Handle, MemberView, View};
+use crate::{Addressable, Handle, Liveness, MemberView, View};
 
 /// Maximum number of Prometheus series for members that left gracefully; those that left most
 /// recently are listed. Failed members are all listed, because alerts need their names.
@@ -42,14 +42,8 @@ where
         let view = self.view();
         let mut writer = PrometheusWriter::new();
         write_members(&mut writer, &view);
-        let cluster = self.cluster();
-        let help = "Hash of the active members. Nodes with equal hashes see the same cluster.";
-        writer.describe("foca_view_hash", MetricKind::Gauge, help);
-        writer.sample(
-            "foca_view_hash",
-            &[("cluster", &cluster)],
-            view.fingerprint(),
-        );
+        self.write_view(&mut writer, &view);
+
         if let Some(agreed) = self.agreed() {
             let name = "foca_agreed_timestamp_seconds";
             let help = "When a peer last had the same member list.";
@@ -61,12 +55,14 @@ where
         for fault in self.faults() {
             writer.sample("foca_fault", &[("kind", fault.kind)], 1);
         }
+
         let name = "foca_probes_relayed_total";
         let help = "Probes that were acknowledged only through a relay.";
         writer.describe(name, MetricKind::Counter, help);
         let relayed = self.with_node(|node| node.diagnostics().probe_failures.relayed_total);
         writer.sample(name, &[], relayed);
         write_relayed(&mut writer, &view, &self.relayed_peers());
+
         write_counters(&mut writer, "foca", self.stats().iter());
         write_counters(&mut writer, "foca_driver", self.driver_stats().iter());
         write_counters(&mut writer, "foca_meta", self.meta_stats().iter());
@@ -74,6 +70,32 @@ where
             write(&mut writer);
         }
         writer.finish()
+    }
+
+    /// Writes the gauges that the alert rules compare between the nodes of a cluster.
+    fn write_view(&self, writer: &mut PrometheusWriter, view: &View<I>) {
+        let cluster = self.cluster();
+        let labels = [("cluster", &*cluster)];
+        let help = "Hash of the active members. Nodes with equal hashes see the same cluster.";
+        writer.describe("foca_view_hash", MetricKind::Gauge, help);
+        writer.sample("foca_view_hash", &labels, view.fingerprint());
+
+        let age = self
+            .shared()
+            .command(|state, now| now.duration_since(state.engine.start_view().changed_at));
+        let help = "Time since a member last became active, restarted or departed.";
+        writer.describe("foca_view_age_seconds", MetricKind::Gauge, help);
+        writer.sample("foca_view_age_seconds", &labels, age.as_secs_f64());
+
+        // A driver that does not run has an outdated view, which must not overrule those of peers.
+        let size = match self.liveness() {
+            Liveness::Live => view.len(),
+            Liveness::Stalled(_) | Liveness::Ended => 0,
+        };
+        let help = "Active members, including this node. 0 if this node is stalled or stopped.";
+        writer.describe("foca_view_size", MetricKind::Gauge, help);
+        writer.sample("foca_view_size", &labels, size);
+        write_absent(writer, view, &cluster, size);
     }
 }
 
@@ -122,21 +144,29 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
 }
 
 fn write_members<I: Addressable>(writer: &mut PrometheusWriter, view: &View<I>) {
-    let in_state = |state| view.roster().filter(move |member| member.state == state);
     writer.describe("foca_members", MetricKind::Gauge, "Members, by state.");
     for state in [State::Alive, State::Suspect, State::Down, State::Left] {
-        let count = in_state(state).count();
+        let count = view.roster().filter(|member| member.state == state).count();
         writer.sample("foca_members", &[("state", state_name(state))], count);
     }
-    let name = "foca_member_down_timestamp_seconds";
-    let down = in_state(State::Down).collect();
-    write_departed(writer, name, "When a member was declared down.", down);
 
-    let mut left: Vec<_> = in_state(State::Left).collect();
-    left.sort_by_key(|member| Reverse(member.since()));
-    left.truncate(LEFT_LISTED_MAX);
+    let name = "foca_member_down_timestamp_seconds";
+    let help = "When a member was declared down.";
+    write_departed(writer, name, help, listed(view, State::Down));
     let name = "foca_member_left_timestamp_seconds";
-    write_departed(writer, name, "When a member left gracefully.", left);
+    let help = "When a member left gracefully.";
+    write_departed(writer, name, help, listed(view, State::Left));
+}
+
+/// Returns the departed members in `state` that get a series of their own.
+fn listed<I: Addressable>(view: &View<I>, state: State) -> Vec<Arc<MemberView<I>>> {
+    let in_state = view.roster().filter(|member| member.state == state);
+    let mut members: Vec<_> = in_state.collect();
+    if state == State::Left {
+        members.sort_by_key(|member| Reverse(member.since()));
+        members.truncate(LEFT_LISTED_MAX);
+    }
+    members
 }
 
 fn write_departed<I: Addressable>(
@@ -152,6 +182,41 @@ fn write_departed<I: Addressable>(
         let addr = member.id.endpoint().to_string();
         let labels = [("addr", &*addr), ("name", &member.short_name())];
         writer.sample(name, &labels, unix_seconds(member.since()));
+    }
+}
+
+/// Writes the departed members, with the weight that this node's report of them has.
+///
+/// The alert rules ignore a report that weighs less than the largest view of the cluster, because
+/// a node cannot tell whether its peers have failed or it is cut off from them.
+fn write_absent<I: Addressable>(
+    writer: &mut PrometheusWriter,
+    view: &View<I>,
+    cluster: &str,
+    view_size: usize,
+) {
+    // A majority is not overruled even by a larger view, such as that of a node that has not
+    // noticed the departure yet.
+    let departed = view.roster().filter(|member| !member.state.is_active());
+    let weight = if view_size > departed.count() {
+        "+Inf".to_owned()
+    } else {
+        view_size.to_string()
+    };
+
+    // The labels have a prefix, because Prometheus renames those that a target has too.
+    let name = "foca_member_absent";
+    let help = "Members that are down or have left. +Inf if this node sees a majority, otherwise \
+                the size of its view.";
+    writer.describe(name, MetricKind::Gauge, help);
+    for member in [listed(view, State::Down), listed(view, State::Left)].concat() {
+        let labels = [
+            ("cluster", cluster),
+            ("member_state", state_name(member.state)),
+            ("member_name", &member.short_name()),
+            ("member_addr", &member.id.endpoint().to_string()),
+        ];
+        writer.sample(name, &labels, &weight);
     }
 }
 

@@ -53,6 +53,8 @@ pub(crate) enum MemberChange<I> {
 
 pub(crate) struct Publisher<I: Addressable> {
     view: View<I>,
+    /// When an identity was last added to the view or removed from it.
+    pub(crate) changed_at: Instant,
     pub(crate) departed: Departed<I>,
     pub(crate) pending: Pending<I>,
     /// Whether to mark a new member as pending until its metadata arrives.
@@ -87,6 +89,7 @@ impl<I: Addressable> Publisher<I> {
         };
         let mut publisher = Self {
             view,
+            changed_at: node.now(),
             departed: Departed::new(retention),
             pending: Pending::new(),
             // A node that is ready has the metadata of the members that it knows.
@@ -187,6 +190,10 @@ impl<I: Addressable> Publisher<I> {
     /// Replaces the view entry `current` with `next`, and updates the departed list for the member
     /// previously at that address.
     fn insert(&mut self, now: Instant, next: MemberView<I>, current: Option<&Arc<MemberView<I>>>) {
+        if current.is_none_or(|current| current.id != next.id) {
+            self.changed_at = now;
+        }
+
         let is_pending = self.pending.contains(next.id.addr());
         if let Some(former) = current.filter(|current| current.id != next.id) {
             former.set_gone_reason(GoneReason::Replaced);
@@ -196,6 +203,7 @@ impl<I: Addressable> Publisher<I> {
                 self.departed.add(now, provisional, Duration::ZERO);
             }
         }
+
         let listed = current.and_then(MemberView::listed);
         if is_pending {
             return self.view.insert(next.pending(listed));
@@ -221,6 +229,7 @@ impl<I: Addressable> Publisher<I> {
             remaining,
             was_isolated,
         });
+
         // A process whose metadata never arrived is most likely a failed restart of the previous
         // member at its address.
         match current.listed() {
@@ -230,8 +239,10 @@ impl<I: Addressable> Publisher<I> {
             None if self.departed.has_failed_at(addr) => {}
             Some(_) | None => self.departed.on_departed(now, &current, state),
         }
+
         self.pending.remove(addr);
         self.view.remove(addr);
+        self.changed_at = now;
     }
 
     /// Starts waiting for saved peers. Some may have reappeared already.
