@@ -15,6 +15,7 @@ mod commands;
 #[cfg(unix)]
 mod control;
 mod daemon;
+mod election;
 mod error;
 mod faults;
 #[cfg(unix)]

@@ -1,6 +1,7 @@
 //! Command-line arguments. The subset that is public API, and must not grow, is in `compat`.
 
 use std::ffi::OsString;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -164,6 +165,13 @@ pub(crate) enum Action {
     /// Wait until enough members are alive, or until the agent is ready.
     #[cfg(unix)]
     Wait(client::WaitOptions),
+    /// Run a command if this agent is the leader, for a crontab that is the same on all hosts.
+    ///
+    /// The agent needs --election. During a handover this waits up to 30 s for the new leader. If
+    /// the command fails, the agent steps down, so that another host runs it the next time. The
+    /// command gets the signals of this process, and is never stopped or retried.
+    #[cfg(unix)]
+    Lead(client::LeadOptions),
     /// Add seeds to a running agent, and report whether they respond.
     #[cfg(unix)]
     Join(client::JoinOptions),
@@ -251,6 +259,16 @@ pub(crate) struct AgentOptions {
     /// omitted. Reloaded by `foca-agent reload` or SIGHUP.
     #[arg(long, value_name = "FILE")]
     pub(crate) tags: Option<PathBuf>,
+
+    /// Be a candidate in the leader election of this name, for `foca-agent lead`. Publishes the tag
+    /// election=NAME.
+    #[arg(long, value_name = "NAME", value_parser = parse_name)]
+    pub(crate) election: Option<String>,
+
+    /// Number of candidates that the leader must reach, including itself. Use more than half of
+    /// them, or each side of a partition can have a leader. Defaults to 1.
+    #[arg(long, value_name = "N", requires = "election")]
+    pub(crate) quorum: Option<NonZeroUsize>,
 
     /// Write active members and their tags to this file as JSON. It is replaced atomically, at most
     /// once per second.
@@ -351,6 +369,8 @@ impl From<RunOptions> for AgentOptions {
             plaintext: None,
             tag: Vec::new(),
             tags: None,
+            election: None,
+            quorum: None,
             members_json: None,
             state: None,
             retain_failed: None,

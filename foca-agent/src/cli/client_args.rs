@@ -1,5 +1,6 @@
 //! Arguments of the subcommands that use the control socket.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -8,6 +9,9 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 
 use crate::tags::parse::parse_tag;
 use crate::util::time::parse_time;
+
+const AGENT_HELP: &str = "Control socket of the agent. Defaults to the FOCA_AGENT environment \
+    variable, then to the only agent on this host";
 
 const FILTER_HELP: &str = "Select members by name, address or tag: role=web, role!=web, drain= for \
     an unset tag, role~web,db for alternatives, and 'name~web*' or 'name!~web*' for patterns";
@@ -51,9 +55,7 @@ fn one_of(names: &[&'static str]) -> impl TypedValueParser<Value = String> + use
 // Options shared by all client commands. A doc comment would replace each command's description.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ClientOptions {
-    /// Control socket of the agent. Defaults to the FOCA_AGENT environment variable, then to the
-    /// only agent on this host.
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help = AGENT_HELP)]
     pub(crate) agent: Option<PathBuf>,
 
     /// Print the agent's response as JSON.
@@ -211,6 +213,21 @@ pub(crate) struct WaitOptions {
 
     #[command(flatten)]
     pub(crate) client: ClientOptions,
+}
+
+#[derive(Args, Debug)]
+#[command(
+    after_help = "Exits with the command's code, or with 0 if another member leads, with 12 if there \
+                  is no leader, with 10 if the agent does not respond, and with 1 if it has no \
+                  --election."
+)]
+pub(crate) struct LeadOptions {
+    /// Program to run, and its arguments. No shell is involved.
+    #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
+    pub(crate) command: Vec<OsString>,
+
+    #[arg(long, value_name = "PATH", help = AGENT_HELP)]
+    pub(crate) agent: Option<PathBuf>,
 }
 
 #[derive(Args, Debug)]

@@ -5,12 +5,14 @@ use std::process::ExitCode;
 use clap::CommandFactory as _;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::args::{Action, Arguments};
+use crate::cli::args::{Action, AgentOptions, Arguments};
 #[cfg(unix)]
 use crate::commands;
 use crate::commands::check::check;
 use crate::commands::completions::completions;
 use crate::commands::keys::keys;
+#[cfg(unix)]
+use crate::commands::lead::lead;
 use crate::commands::man::man;
 use crate::commands::run::run_with_options;
 use crate::daemon::tasks::Tasks;
@@ -35,7 +37,8 @@ pub fn program() -> ExitCode {
         Err(error) => error.exit(),
     };
     let code = match execute(arguments.action) {
-        Ok(()) | Err(Failure::Unread) => ExitCode::SUCCESS,
+        Ok(code) => code,
+        Err(Failure::Unread) => ExitCode::SUCCESS,
         Err(failure) => {
             print_error(format_args!("error: {failure}"));
             ExitCode::from(failure.exit_code())
@@ -45,23 +48,15 @@ pub fn program() -> ExitCode {
     code
 }
 
-fn execute(action: Action) -> Result<(), Failure> {
-    match action {
+fn execute(action: Action) -> Result<ExitCode, Failure> {
+    let outcome = match action {
         Action::Run(options) if options.check => {
             log_warnings();
             block_on(Builder::new_current_thread(), check(&options))
         }
         Action::Run(options) => {
             log_through_queue(options.log);
-            block_on(Builder::new_current_thread(), async {
-                let mut tasks = Tasks::default();
-                #[cfg(target_os = "linux")]
-                tasks.spawn(crate::handlers::reap_orphans());
-                tokio::select! {
-                    outcome = run_with_options(&options) => outcome,
-                    Err(failure) = tasks.join() => Err(failure),
-                }
-            })
+            block_on(Builder::new_current_thread(), run_process(&options))
         }
         #[cfg(unix)]
         Action::Members(options) => commands::members::members(&options),
@@ -81,6 +76,10 @@ fn execute(action: Action) -> Result<(), Failure> {
         Action::Tags(options) => commands::tags::tags(&options),
         #[cfg(unix)]
         Action::Wait(options) => commands::wait::wait(&options),
+        #[cfg(unix)]
+        Action::Lead(options) => {
+            return block_on(Builder::new_current_thread(), lead(&options));
+        }
         #[cfg(unix)]
         Action::Join(options) => commands::join::join(&options),
         #[cfg(unix)]
@@ -107,6 +106,18 @@ fn execute(action: Action) -> Result<(), Failure> {
         }
         Action::Completions { shell } => completions(Arguments::command(), shell),
         Action::Man { directory } => man(Arguments::command(), &directory),
+    };
+    outcome.map(|()| ExitCode::SUCCESS)
+}
+
+/// Runs the agent as the whole process, which may then also reap the orphans of its handlers.
+async fn run_process(options: &AgentOptions) -> Result<(), Failure> {
+    let mut tasks = Tasks::default();
+    #[cfg(target_os = "linux")]
+    tasks.spawn(crate::handlers::reap_orphans());
+    tokio::select! {
+        outcome = run_with_options(options) => outcome,
+        Err(failure) = tasks.join() => Err(failure),
     }
 }
 
@@ -114,10 +125,10 @@ fn execute(action: Action) -> Result<(), Failure> {
 /// default buffer of 1,024 events would take 12 kB.
 const IO_EVENTS_PER_TICK: usize = 64;
 
-fn block_on(
+fn block_on<T>(
     mut builder: Builder,
-    work: impl Future<Output = Result<(), Failure>>,
-) -> Result<(), Failure> {
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
     let runtime: Runtime = builder
         .enable_all()
         .max_io_events_per_tick(IO_EVENTS_PER_TICK)

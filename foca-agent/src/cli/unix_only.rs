@@ -8,8 +8,9 @@ use clap::Args;
 use crate::Failure;
 
 /// The client commands other than `members`.
-pub(crate) const COMMANDS: [&str; 11] = [
-    "log", "info", "ping", "query", "event", "forget", "tags", "wait", "join", "leave", "reload",
+pub(crate) const COMMANDS: [&str; 12] = [
+    "log", "info", "ping", "query", "event", "forget", "tags", "wait", "lead", "join", "leave",
+    "reload",
 ];
 
 #[derive(Args, Debug)]

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use crate::control::member_ref::MemberRef;
 use crate::daemon::status::ActiveTuning;
+use crate::election::ElectionStatus;
 use crate::faults::Fault;
+pub(crate) use crate::util::member_ref::MemberRef;
 
 /// The response of `GET /v1/info`.
 #[derive(Deserialize)]
@@ -37,6 +38,8 @@ pub(crate) struct Info {
     pub(crate) rejected: Option<String>,
     /// The agent's transport and protocol settings. Absent in responses from 0.1.0 agents.
     pub(crate) tuning: Option<ActiveTuning>,
+    /// Absent without `--election`.
+    pub(crate) election: Option<ElectionStatus>,
 }
 
 /// The number of members in each state.

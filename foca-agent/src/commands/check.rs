@@ -19,7 +19,7 @@ use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
 use crate::tags::parse as tags;
 use crate::util::stdout::put;
-use crate::{Failure, srv};
+use crate::{Failure, election, srv};
 
 /// Placeholder for the advertised address, used if the real one cannot be detected yet. It is
 /// reserved for documentation; a loopback address would cause a warning about the seeds.
@@ -45,6 +45,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let secret = policy.read().await?;
     let warn = |warning| warn!("{warning}");
     let tags = tags::read(&options.tag, options.tags.as_deref(), warn).await?;
+    let tags = election::with_tag(tags, options.election.as_deref())?;
     let startup = Startup::load(options, tags, OnDamage::Report)?;
     let saved_peers = startup.state.seeds(bind);
     let advertised = addresses.check(&saved_peers).await?;

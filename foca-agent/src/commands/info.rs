@@ -9,6 +9,7 @@ use crate::client::format::times;
 use crate::client::output::{print_json, print_text};
 use crate::client::schema::{HandlerStatus, Info, MemberCounts};
 use crate::commands::info_member::diagnose;
+use crate::election::ElectionStatus;
 use crate::util::member_names::{few, printable};
 use crate::util::time::{age, now};
 
@@ -68,6 +69,8 @@ fn describe(info: &Info, now: f64) -> String {
         0 => String::new(),
         count => format!("this process stalled {}\n", times(count)),
     };
+    let election = info.election.as_ref();
+    let election = election.map_or_else(String::new, describe_election);
     let network = describe_network(info);
     let handlers = info.handlers.iter().flatten();
     let handlers: String = handlers.filter_map(describe_handler).collect();
@@ -80,11 +83,21 @@ fn describe(info: &Info, now: f64) -> String {
     format!(
         "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
          members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n\
-         {tuning}{stalled}{network}{handlers}{faults}",
+         {tuning}{election}{stalled}{network}{handlers}{faults}",
         info.addr,
         info.version,
         age(now - info.started)
     )
+}
+
+fn describe_election(election: &ElectionStatus) -> String {
+    let ElectionStatus { name, quorum, .. } = election;
+    let leader = match &election.leader {
+        Some(_) if election.leading => "this agent leads".to_owned(),
+        Some(leader) => format!("{} leads", printable(leader.label())),
+        None => "no leader".to_owned(),
+    };
+    format!("election {name}, quorum {quorum}: {leader}\n")
 }
 
 /// Returns a line each for broken links and rejected datagrams, if there are any.

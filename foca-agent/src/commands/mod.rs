@@ -17,6 +17,8 @@ pub(crate) mod keys;
 #[cfg(unix)]
 pub(crate) mod keys_cluster;
 #[cfg(unix)]
+pub(crate) mod lead;
+#[cfg(unix)]
 pub(crate) mod leave;
 #[cfg(unix)]
 pub(crate) mod log;

@@ -18,6 +18,7 @@ use crate::daemon::node::Member;
 use crate::daemon::signals::Signals;
 use crate::daemon::startup::Startup;
 use crate::daemon::systemd::Notifier;
+use crate::election::{self, Election};
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
@@ -64,6 +65,7 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
         result = read_files => result?,
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     };
+    let configured_tags = election::with_tag(configured_tags, options.election.as_deref())?;
     let startup = Startup::load(options, configured_tags, OnDamage::SetAside)?;
     let saved_peers = startup.state.seeds(bound);
     // Detect the address after the other checks, because detection can wait indefinitely for a
@@ -97,6 +99,7 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
         handle: node.handle.clone(),
         options: Arc::new(options.clone()),
         tags: LocalTags::new(&node.handle, startup.layers),
+        election: Election::join(&node.handle, options),
         requests: Arc::default(),
         has_secret: rotation.is_some(),
     };

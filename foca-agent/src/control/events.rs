@@ -11,7 +11,6 @@ use foca_runtime_tokio::{Handle, MemberView, NodeId, State};
 use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 
-use crate::control::member_ref::MemberRef;
 use crate::control::query::parse_filters;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unavailable, unknown_member,
@@ -19,6 +18,7 @@ use crate::control::request::{
 use crate::daemon::forget::{address_event, forget, member_events};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
 use crate::util::member_names::{matches_member, name, unknown_name, with_name};
+use crate::util::member_ref::MemberRef;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -7,7 +7,6 @@ pub(crate) mod events;
 pub(crate) mod join;
 mod lifecycle;
 mod listener;
-pub(crate) mod member_ref;
 pub(crate) mod pid_link;
 mod query;
 pub(crate) mod request;

@@ -20,13 +20,13 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::control::member_ref::MemberRef;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unknown_member,
 };
 use crate::handlers::spec::is_user_name;
 use crate::handlers::stderr::split_stderr;
 use crate::util::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
+use crate::util::member_ref::MemberRef;
 
 /// Maximum number of members that one query waits for at a time. This keeps all concurrent queries
 /// together below the runtime's limit on outgoing queries.

@@ -18,6 +18,7 @@ use crate::control::lifecycle::{post_leave, post_reload};
 use crate::control::query::query;
 use crate::control::request::{WARNING_HEADER, bad_request, parse_body};
 use crate::daemon::context::Context;
+use crate::election::{self, Election};
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 
@@ -42,15 +43,25 @@ impl Routes {
             "/v1/leave" => post_leave(&self.context.requests).await,
             "/v1/query" => query(handle, body),
             "/v1/reload" => post_reload(&self.context.requests).await,
-            "/v1/tags" => set_tags(&self.context.tags, body).await,
+            "/v1/step-down" => step_down(self.context.election.as_ref()),
+            "/v1/tags" => set_tags(&self.context, body).await,
             _ => return None,
         })
     }
 }
 
+fn step_down(election: Option<&Election>) -> Result<Response<Body>, Problem> {
+    let Some(election) = election else {
+        let message = "the agent runs without --election";
+        return Err(Problem::new(StatusCode::CONFLICT, "no_election", message));
+    };
+    let stepped_down = election.step_down();
+    Ok(json(&serde_json::json!({ "stepped_down": stepped_down })))
+}
+
 /// Changes tags of this agent, waits until the state file is flushed to disk, and responds with the
 /// agent's full set of tags.
-async fn set_tags(own: &LocalTags, body: &[u8]) -> Result<Response<Body>, Problem> {
+async fn set_tags(context: &Context, body: &[u8]) -> Result<Response<Body>, Problem> {
     let requested: Tags = parse_body(body)?;
     let mut tags = Tags::new();
     for (key, value) in &requested {
@@ -60,8 +71,19 @@ async fn set_tags(own: &LocalTags, body: &[u8]) -> Result<Response<Body>, Proble
         }
         let (key, value) = checked(key, value)
             .map_err(|problem| bad_request("bad_json", format!("{key:?} {problem}")))?;
+        // As a candidate in an election that it has not joined, the agent would stall that one.
+        if let Some(Election { name, .. }) = &context.election
+            && key == election::TAG
+            && !["", name].contains(&&*value)
+        {
+            let problem =
+                format!("the agent is in the election {name}; only a restart changes that");
+            return Err(bad_request("bad_json", problem));
+        }
         tags.insert(key, value);
     }
+
+    let own = &context.tags;
     let all = own
         .set_overrides(tags)
         .map_err(|error| bad_request("too_long", error.to_string()))?;

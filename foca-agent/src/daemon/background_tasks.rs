@@ -6,6 +6,7 @@ use foca_http::StatusService;
 
 use crate::Failure;
 use crate::daemon::context::Context;
+use crate::daemon::http_extension::{Audience, Extension};
 use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::lifecycle_requests::Requests;
 use crate::daemon::listeners::Listeners;
@@ -35,8 +36,8 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    /// Starts the background tasks: systemd notifications, handlers, file writers, listeners and
-    /// the reloader.
+    /// Starts the background tasks: systemd notifications, the election, handlers, file writers,
+    /// listeners and the reloader.
     pub(crate) fn start(
         mut context: Context,
         files: Files,
@@ -50,6 +51,10 @@ impl Services {
         if let Some(rotation) = &rotation {
             tasks.spawn(watch(context.handle.clone(), rotation.allowed_plaintext));
         }
+        if let Some(election) = &context.election {
+            tasks.spawn(election.clone().run());
+        }
+
         let keys = rotation.as_ref().map(|rotation| rotation.reporter.clone());
         let tuning = ActiveTuning::new(&context.handle.config(), context.options.transport);
         let dispatcher = Dispatcher::new(&context.handle, keys.unwrap_or_default(), tuning.clone());
@@ -59,24 +64,29 @@ impl Services {
         #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
         let mut leave_handlers = Tasks::default();
         #[cfg(unix)]
-        let (public, private) = {
+        let handlers = {
             let socket = listeners.control_path();
-            let handlers = Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers);
-            tasks.spawn(handlers.clone().dispatch(dispatcher));
-            let extend = |shows_commands| handlers.extend(&service, tuning.clone(), shows_commands);
-            (extend(false), extend(true))
+            Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers)
         };
+        #[cfg(unix)]
+        tasks.spawn(handlers.clone().dispatch(dispatcher));
         #[cfg(not(unix))]
-        let (public, private) = {
-            tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
-            let info = move || serde_json::json!({"tuning": tuning});
-            let service = service.with_extension(info, crate::metrics::render);
-            (service.clone(), service)
+        tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
+
+        let extension = Extension {
+            #[cfg(unix)]
+            handlers,
+            tuning,
+            election: context.election.clone(),
         };
+        let public = extension.extend(&service, Audience::Public);
+        let private = extension.extend(&service, Audience::Private);
+
         // Start the writers before the listeners, because the control socket needs the state file's
         // writer, which this stores in `context.tags`.
         let writers = files.spawn_writers(&context.handle, &mut context.tags, &mut tasks);
         listeners.serve(&context, public, private, &mut tasks)?;
+
         let requests = Arc::clone(&context.requests);
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());
         Ok(Self {

@@ -6,6 +6,7 @@ use foca_runtime_tokio::Handle;
 
 use crate::cli::args::AgentOptions;
 use crate::daemon::lifecycle_requests::Requests;
+use crate::election::Election;
 use crate::tags::overrides::LocalTags;
 
 /// The node, options and tags of a running agent. Clones share them.
@@ -15,6 +16,7 @@ pub(crate) struct Context {
     /// The options at startup. A reload does not change them.
     pub(crate) options: Arc<AgentOptions>,
     pub(crate) tags: LocalTags,
+    pub(crate) election: Option<Election>,
     pub(crate) requests: Arc<Requests>,
     /// Whether the node has a cluster secret. Only a restart changes this.
     #[cfg_attr(not(unix), expect(dead_code, reason = "there are no handlers"))]

@@ -9,6 +9,7 @@ pub(crate) mod forget;
 #[cfg(all(test, unix))]
 mod golden;
 pub(crate) mod http;
+mod http_extension;
 pub(crate) mod internal_queries;
 pub(crate) mod lifecycle;
 pub(crate) mod lifecycle_requests;

@@ -15,12 +15,12 @@ use crate::daemon::http;
 use crate::daemon::lifecycle_requests::ReloadReport;
 use crate::daemon::signals::Hangups;
 use crate::daemon::systemd::Notifier;
+use crate::election;
 use crate::faults::{RaisedFault, raise};
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::persist::files::check_distinct_paths;
-use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{self as tags, Tags, describe};
 use crate::util::mutex::lock;
 use crate::util::thread::unblock;
@@ -99,7 +99,7 @@ impl Reloader {
             }
         };
         // Concurrently, because either file can be a pipe that blocks forever.
-        join!(secret, read_tags(&self.context.tags, &self.options, log));
+        join!(secret, read_tags(&self.context, &self.options, log));
     }
 
     /// Reloads the config file, the secret and the tags if all are valid, and otherwise changes
@@ -109,7 +109,7 @@ impl Reloader {
         self.reload_options(log).await;
         let secret = read_secret(self.rotation.as_ref(), &self.options, log).await;
         if !log.has_failed() {
-            read_tags(&self.context.tags, &self.options, log).await;
+            read_tags(&self.context, &self.options, log).await;
         }
         match log.has_failed() {
             true => self.options = previous,
@@ -195,6 +195,8 @@ fn validate(options: &AgentOptions) -> Result<(), Failure> {
         http::parse_addr(text, addresses.bind_addr())?;
     }
     EncryptionPolicy::from_options(options)?;
+    let tags = options.tag.iter().cloned().collect();
+    election::with_tag(tags, options.election.as_deref())?;
     check_distinct_paths(options)
 }
 
@@ -230,13 +232,15 @@ fn apply_secret(
     }
 }
 
-async fn read_tags(local: &LocalTags, options: &AgentOptions, log: &ReloadLog) {
+async fn read_tags(context: &Context, options: &AgentOptions, log: &ReloadLog) {
     if options.tags.is_none() && options.config.is_none() {
         return;
     }
     let warn = |warning| log.warn(warning);
     let read = tags::read(&options.tag, options.tags.as_deref(), warn).await;
-    let set = |tags: Tags| match local.set_configured(tags.clone()) {
+    // The agent stays in the election that it joined at startup.
+    let read = read.and_then(|tags| election::with_tag(tags, context.options.election.as_deref()));
+    let set = |tags: Tags| match context.tags.set_configured(tags.clone()) {
         Ok(merged) => Ok((merged, tags)),
         Err(error) => Err(Failure::Tags(error.to_string())),
     };

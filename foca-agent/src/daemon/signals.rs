@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+#[cfg(unix)]
+pub(crate) use platform::ignores_hangup;
 pub(crate) use platform::{Hangups, Signals};
 
 /// A signal that stops the agent.
@@ -122,7 +124,7 @@ mod platform {
     /// Returns whether the process ignores `SIGHUP`. Call this before installing a signal handler.
     ///
     /// It reads `/proc` instead of calling `sigaction`, which would need unsafe code.
-    fn ignores_hangup() -> bool {
+    pub(crate) fn ignores_hangup() -> bool {
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         status
             .lines()

@@ -11,20 +11,16 @@ pub(crate) mod spec;
 pub(crate) mod stderr;
 mod user_events;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use foca_http::StatusService;
-use serde::Serialize;
 use tokio::sync::mpsc;
 
 use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Dispatcher;
-use crate::daemon::status::ActiveTuning;
 use crate::daemon::tasks::Tasks;
-use crate::faults::{self, Fault};
-use metrics::{HandlerInfo, metrics};
+pub(crate) use metrics::HandlerInfo;
+use metrics::metrics;
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
@@ -34,18 +30,6 @@ use user_events::{QUEUE_CAPACITY, RunningHandler};
 /// The running handlers of an agent. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Handlers(Arc<[RunningHandler]>);
-
-/// The fields that the agent adds to `/v1/info`.
-#[derive(Serialize)]
-struct Info {
-    handlers: Vec<HandlerInfo>,
-    tuning: ActiveTuning,
-    /// Only the control socket exposes these, because they contain paths and may quote files.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    agent_faults: Option<Vec<Fault>>,
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    agent_fault_kinds: BTreeSet<String>,
-}
 
 impl Handlers {
     /// Spawns independent tasks for each configured handler.
@@ -92,36 +76,24 @@ impl Handlers {
         dispatcher.run(on_query, on_event).await;
     }
 
-    /// Returns a copy of the HTTP API that also reports the protocol settings, and the counters of
-    /// the handlers and the agent. Command lines may contain passwords, so they are optional.
-    pub(crate) fn extend(
-        &self,
-        service: &StatusService,
-        tuning: ActiveTuning,
-        shows_commands: bool,
-    ) -> StatusService {
-        let handlers = self.clone();
-        let info = move || Info {
-            handlers: (1..)
-                .zip(handlers.runners())
-                .map(|(number, runner)| {
-                    let command = shows_commands.then(|| runner.handler.command.clone());
-                    runner.counters.info(number, &runner.handler, command)
-                })
-                .collect(),
-            tuning: tuning.clone(),
-            agent_faults: shows_commands.then(faults::current),
-            agent_fault_kinds: faults::kinds(),
-        };
-        let handlers = self.clone();
-        let metrics = move || {
-            metrics(
-                handlers
-                    .runners()
-                    .map(|runner| (&runner.handler, &runner.counters)),
-            ) + &crate::metrics::render()
-        };
-        service.with_extension(info, metrics)
+    /// Returns the entries for `/v1/info`. Command lines may contain passwords, so they are
+    /// optional.
+    pub(crate) fn info(&self, shows_commands: bool) -> Vec<HandlerInfo> {
+        (1..)
+            .zip(self.runners())
+            .map(|(number, runner)| {
+                let command = shows_commands.then(|| runner.handler.command.clone());
+                runner.counters.info(number, &runner.handler, command)
+            })
+            .collect()
+    }
+
+    /// Renders the handlers' counters in the Prometheus text format.
+    pub(crate) fn metrics(&self) -> String {
+        metrics(
+            self.runners()
+                .map(|runner| (&runner.handler, &runner.counters)),
+        )
     }
 
     fn runners(&self) -> impl Iterator<Item = &Runner> {

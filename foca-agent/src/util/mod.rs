@@ -2,6 +2,7 @@
 
 pub(crate) mod blocking;
 pub(crate) mod member_names;
+pub(crate) mod member_ref;
 pub(crate) mod mutex;
 pub(crate) mod near_miss;
 pub(crate) mod stdout;

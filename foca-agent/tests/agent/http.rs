@@ -12,6 +12,10 @@ use crate::harness::{
 
 /// Sends a `GET` request to the agent, and returns the response including its headers.
 pub(crate) fn get(agent: &Agent, path: &str) -> String {
+    send(agent, "GET", path)
+}
+
+pub(crate) fn send(agent: &Agent, method: &str, path: &str) -> String {
     let addr = wait_until(TIMEOUT, "the agent logs its HTTP address", || {
         let log = agent.log();
         let (_, rest) = log.iter().find_map(|line| line.split_once("http://"))?;
@@ -19,7 +23,7 @@ pub(crate) fn get(agent: &Agent, path: &str) -> String {
     });
     let mut stream = TcpStream::connect(&addr).expect("it listens");
     stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
-    let request = format!("GET {path} HTTP/1.1\r\nHost: {addr}\r\nConnection: close\r\n\r\n");
+    let request = format!("{method} {path} HTTP/1.1\r\nHost: {addr}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("it reads");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("a response");

@@ -24,6 +24,7 @@ mod http;
 mod icmp;
 mod invalid_options;
 mod kubernetes;
+mod lead;
 mod member_file;
 #[cfg(target_os = "linux")]
 mod namespace;

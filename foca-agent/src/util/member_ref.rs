@@ -4,7 +4,9 @@ use foca_runtime_tokio::MemberView;
 use foca_runtime_tokio::text::replace_controls;
 use serde::{Deserialize, Serialize};
 
-use crate::util::member_names::{called, truncated};
+#[cfg(unix)]
+use crate::util::member_names::called;
+use crate::util::member_names::truncated;
 
 /// The address and name of a member. The name is empty if it has none.
 #[derive(Debug, Deserialize, PartialEq, Serialize)]
@@ -22,6 +24,7 @@ impl MemberRef {
     }
 
     /// Returns the member's name, or its address if it has no name.
+    #[cfg(unix)]
     pub(crate) fn label(&self) -> &str {
         called(&self.name, &self.addr)
     }

@@ -1,0 +1,220 @@
+//! `foca-agent lead`: running a command only on the leader.
+
+use std::ffi::OsString;
+use std::io::{self, ErrorKind};
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{ExitCode, ExitStatus};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tokio::process::Command;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use crate::Failure;
+use crate::cli::client_args::{ClientOptions, LeadOptions};
+use crate::client::connection::Agent;
+use crate::client::output::{note, warn};
+use crate::daemon::signals::ignores_hangup;
+use crate::daemon::tasks::Tasks;
+
+/// Interval between requests to the agent.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// How long to wait for a leader. It is shorter than cron's minute, so that calls do not pile up.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long the agent keeps leading after a failed command has started.
+const LEAD_AT_LEAST: Duration = Duration::from_secs(2);
+
+/// The time before and after each full minute in which the hosts start their crontab lines. It
+/// reaches further after it, because Debian's cron starts a second late, and a busy host later.
+const BEFORE_MINUTE: Duration = Duration::from_secs(2);
+const AFTER_MINUTE: Duration = Duration::from_secs(6);
+
+/// The signals that are passed on to the command.
+const FORWARDED: [Signal; 6] = [
+    Signal::SIGHUP,
+    Signal::SIGINT,
+    Signal::SIGQUIT,
+    Signal::SIGTERM,
+    Signal::SIGUSR1,
+    Signal::SIGUSR2,
+];
+
+/// Runs the command if the agent is the leader, and returns the code to exit with.
+pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
+    let agent = Agent::find(&ClientOptions {
+        agent: options.agent.clone(),
+        json: false,
+    })?;
+    if !is_leading(&agent, LEADER_TIMEOUT).await? {
+        return Ok(ExitCode::SUCCESS);
+    }
+
+    let start = Instant::now();
+    let code = match run(&options.command).await {
+        Ok(status) => exit_code(status),
+        Err(error) => {
+            let program = &options.command[0];
+            note(format_args!("error: cannot run {program:?}: {error}"));
+            // The codes of a shell.
+            match error.kind() {
+                ErrorKind::NotFound => 127,
+                _ => 126,
+            }
+        }
+    };
+
+    if code != 0 {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH);
+        sleep(step_down_delay(start.elapsed(), now.unwrap_or_default())).await;
+        if let Err(failure) = agent.request_text("POST /v1/step-down", "") {
+            warn(format_args!("cannot step down: {failure}"));
+        }
+    }
+    Ok(ExitCode::from(code))
+}
+
+/// Waits until there is a leader, and returns whether it is the agent.
+async fn is_leading(agent: &Agent, timeout: Duration) -> Result<bool, Failure> {
+    let start = Instant::now();
+    loop {
+        let time_left = timeout.saturating_sub(start.elapsed());
+        let Some(election) = agent.with_timeout(time_left).info()?.election else {
+            let problem = "the agent runs without --election";
+            return Err(Failure::Running(problem.to_owned()));
+        };
+        // Check the time first. If this host was paused, another may have run the command long ago.
+        if start.elapsed() >= timeout {
+            return Err(Failure::TimeOver(format!(
+                "no leader for {timeout:?}, so the command did not run here; the election {} needs \
+                 a quorum of {}",
+                election.name, election.quorum
+            )));
+        }
+        if election.leader.is_some() {
+            return Ok(election.leading);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Runs a program with its arguments, and passes signals on to it until it exits.
+async fn run(command: &[OsString]) -> io::Result<ExitStatus> {
+    // Catch the signals first, so that none can end this process and leave the command running.
+    let (sender, mut caught) = mpsc::channel(FORWARDED.len());
+    let mut listeners = Tasks::default();
+    for number in FORWARDED {
+        // Under `nohup` the command must inherit the ignored signal, which a handler would undo.
+        if number == Signal::SIGHUP && ignores_hangup() {
+            continue;
+        }
+        let mut listener = signal(SignalKind::from_raw(number as i32))?;
+        let sender = sender.clone();
+        listeners.spawn(async move {
+            while listener.recv().await.is_some() && sender.send(number).await.is_ok() {}
+        });
+    }
+
+    let mut child = Command::new(&command[0]).args(&command[1..]).spawn()?;
+    loop {
+        tokio::select! {
+            status = child.wait() => return status,
+            Some(number) = caught.recv() => {
+                if let Some(pid) = child.id()
+                    && let Err(error) = kill(Pid::from_raw(pid.cast_signed()), number)
+                {
+                    warn(format_args!("cannot send {number} to the command: {error}"));
+                }
+            }
+        }
+    }
+}
+
+/// Returns the exit code as a shell reports it: 128 plus the number of a fatal signal.
+fn exit_code(status: ExitStatus) -> u8 {
+    let code = status.code().or_else(|| Some(128 + status.signal()?));
+    code.and_then(|code| code.try_into().ok()).unwrap_or(1)
+}
+
+/// Returns how long to wait before stepping down, for a command that failed at `unix_time` after it
+/// had run for `elapsed`.
+///
+/// The leader must not change while the hosts are starting a line. If the old leader's cron is the
+/// earlier one, the new leader would repeat the run, and otherwise neither would run it. That holds
+/// for the failed line, and for those of a later minute: `timeout 1h` fails just as they start.
+fn step_down_delay(elapsed: Duration, unix_time: Duration) -> Duration {
+    let delay = LEAD_AT_LEAST.saturating_sub(elapsed);
+    let time = unix_time + delay + BEFORE_MINUTE;
+    let into_window = Duration::new(time.as_secs() % 60, time.subsec_nanos());
+    delay + (BEFORE_MINUTE + AFTER_MINUTE).saturating_sub(into_window)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::os::unix::net::UnixListener;
+    use std::{env, fs, process, thread};
+
+    use super::*;
+
+    #[test]
+    fn step_down_avoids_the_start_of_any_line() {
+        // The command's duration, the second of the minute at which it fails, and the delay.
+        for (elapsed, second, expected) in [
+            (0.0, 30.0, 2.0),
+            (1.5, 30.0, 0.5),
+            (20.0, 30.0, 0.0),
+            (0.0, 1.0, 5.0),
+            (0.0, 56.5, 9.5),
+            (3_600.0, 57.5, 0.0),
+            (3_600.0, 58.0, 8.0),
+            (3_600.0, 1.0, 5.0),
+            (3_600.0, 6.0, 0.0),
+        ] {
+            let unix_time = Duration::from_secs_f64(1_800_000_000.0 + second);
+            let delay = step_down_delay(Duration::from_secs_f64(elapsed), unix_time);
+            assert_eq!(delay.as_secs_f64(), expected, "{elapsed} s, at {second}");
+        }
+    }
+
+    /// Asks an agent that responds after `latency` and reports `leader`, with a timeout of 0.1 s.
+    async fn ask(test: &str, latency: Duration, leader: &str) -> Result<bool, Failure> {
+        let info = format!(
+            r#"{{"addr":"10.0.0.1:7946","name":"","cluster":"","version":"0.1.9","started":0,
+            "members":{{"alive":1,"suspect":0,"down":0,"left":0}},"view":"0","stalled":0,
+            "election":{{"name":"cron","quorum":2,{leader}}}}}"#
+        );
+        let path = env::temp_dir().join(format!("foca-agent-{test}-{}", process::id()));
+        let listener = UnixListener::bind(&path).expect("a socket");
+        thread::spawn(move || {
+            for mut client in listener.incoming().flatten() {
+                let mut head = BufReader::new(&client).lines().map_while(Result::ok);
+                assert!(head.any(|line| line.is_empty()), "incomplete request");
+                thread::sleep(latency);
+                write!(client, "HTTP/1.0 200 OK\r\n\r\n{info}").expect("a connected client");
+            }
+        });
+        let outcome = is_leading(&Agent::new(path.clone()), Duration::from_millis(100)).await;
+        fs::remove_file(&path).expect("the socket file");
+        outcome
+    }
+
+    #[tokio::test]
+    async fn waiting_for_a_leader_times_out() {
+        let none = r#""leader":null,"leading":false"#;
+        let failure = ask("no-leader", Duration::ZERO, none).await.unwrap_err();
+        assert_eq!(failure.exit_code(), 12);
+        assert!(failure.to_string().ends_with("cron needs a quorum of 2"));
+    }
+
+    #[tokio::test]
+    async fn leadership_after_the_timeout_does_not_count() {
+        let leading = r#""leader":{"addr":"10.0.0.1:7946","name":""},"leading":true"#;
+        let outcome = ask("late-leader", Duration::from_millis(200), leading).await;
+        assert_eq!(outcome.unwrap_err().exit_code(), 12);
+    }
+}

@@ -1,0 +1,77 @@
+//! What the agent adds to the `/v1/info` and `/metrics` of `foca-http`.
+
+use std::collections::BTreeSet;
+
+use foca_http::StatusService;
+use serde::Serialize;
+
+use crate::daemon::status::ActiveTuning;
+use crate::election::{Election, ElectionStatus};
+use crate::faults::{self, Fault};
+#[cfg(unix)]
+use crate::handlers::{HandlerInfo, Handlers};
+
+/// The parts of the agent that report on themselves.
+#[derive(Clone)]
+pub(crate) struct Extension {
+    #[cfg(unix)]
+    pub(crate) handlers: Handlers,
+    pub(crate) tuning: ActiveTuning,
+    pub(crate) election: Option<Election>,
+}
+
+/// Who reads the responses.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Audience {
+    /// Any host that can reach `--http`.
+    Public,
+    /// Users of the control socket. Only they see command lines, which may contain passwords, and
+    /// the messages of faults, which contain paths and may quote files.
+    Private,
+}
+
+/// The fields that the agent adds to `/v1/info`.
+#[derive(Serialize)]
+struct Info {
+    #[cfg(unix)]
+    handlers: Vec<HandlerInfo>,
+    tuning: ActiveTuning,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    election: Option<ElectionStatus>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    agent_faults: Option<Vec<Fault>>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    agent_fault_kinds: BTreeSet<String>,
+}
+
+impl Extension {
+    /// Returns a copy of `service` that also reports on the agent.
+    pub(crate) fn extend(&self, service: &StatusService, audience: Audience) -> StatusService {
+        let (for_info, for_metrics) = (self.clone(), self.clone());
+        service.with_extension(
+            move || for_info.info(audience),
+            move || for_metrics.metrics(),
+        )
+    }
+
+    fn info(&self, audience: Audience) -> Info {
+        let is_private = audience == Audience::Private;
+        Info {
+            #[cfg(unix)]
+            handlers: self.handlers.info(is_private),
+            tuning: self.tuning.clone(),
+            election: self.election.as_ref().map(Election::status),
+            agent_faults: is_private.then(faults::current),
+            agent_fault_kinds: faults::kinds(),
+        }
+    }
+
+    fn metrics(&self) -> String {
+        let mut text = String::new();
+        #[cfg(unix)]
+        text.push_str(&self.handlers.metrics());
+        text.push_str(&crate::metrics::render());
+        text.extend(self.election.as_ref().map(Election::metrics));
+        text
+    }
+}

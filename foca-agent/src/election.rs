@@ -1,0 +1,106 @@
+//! The leader election of `--election`.
+
+use foca_runtime_tokio::Handle;
+use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
+use serde::{Deserialize, Serialize};
+use tracing::info;
+
+use crate::Failure;
+use crate::cli::args::AgentOptions;
+use crate::tags::parse::Tags;
+use crate::util::member_names::name_or_addr;
+use crate::util::member_ref::MemberRef;
+
+/// The tag that makes a member a candidate.
+///
+/// The option publishes it instead of taking a filter. A filter could match an agent that has not
+/// joined the election, such as an older release, and no member leads while that is first in line.
+pub(crate) const TAG: &str = "election";
+
+/// Adds the tag of the election `name`, if there is one, to the configured `tags`.
+pub(crate) fn with_tag(mut tags: Tags, name: Option<&str>) -> Result<Tags, Failure> {
+    if let Some(name) = name
+        && let Some(other) = tags.insert(TAG.to_owned(), name.to_owned())
+        && other != name
+    {
+        return Err(Failure::Tags(format!(
+            "the tag {TAG}={other} conflicts with --election {name}: remove the tag"
+        )));
+    }
+    Ok(tags)
+}
+
+/// The election that the agent has joined. Clones share it.
+#[derive(Clone)]
+pub(crate) struct Election {
+    pub(crate) name: String,
+    quorum: usize,
+    inner: foca_runtime_tokio::Election,
+}
+
+/// The field `election` of `/v1/info`.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct ElectionStatus {
+    pub(crate) name: String,
+    pub(crate) quorum: usize,
+    pub(crate) leader: Option<MemberRef>,
+    /// Whether this agent is the leader.
+    pub(crate) leading: bool,
+}
+
+impl Election {
+    /// Joins the election that `--election` names, if any.
+    pub(crate) fn join(handle: &Handle, options: &AgentOptions) -> Option<Self> {
+        let name = options.election.clone()?;
+        let quorum = options.quorum.map_or(1, usize::from);
+        Some(Self {
+            name: name.clone(),
+            quorum,
+            inner: handle
+                .election(move |member| member.tag(TAG) == name)
+                .quorum(quorum),
+        })
+    }
+
+    /// Logs each change of the leader until the node stops. This also keeps the election going,
+    /// because the runtime applies the filter to new members only when the election is read.
+    pub(crate) async fn run(mut self) {
+        while self.inner.changed().await.is_ok() {
+            match self.inner.leader() {
+                Some(leader) => info!("the leader is {}", name_or_addr(&leader)),
+                None => info!("there is no leader"),
+            }
+        }
+    }
+
+    /// Passes the leadership to the next candidate. Returns whether this agent was the leader.
+    #[cfg(unix)]
+    pub(crate) fn step_down(&self) -> bool {
+        let is_leading = self.inner.leadership().is_some();
+        if is_leading {
+            info!("stepping down, as requested through the control socket");
+            self.inner.step_down();
+        }
+        is_leading
+    }
+
+    pub(crate) fn status(&self) -> ElectionStatus {
+        let leader = self.inner.leader();
+        ElectionStatus {
+            name: self.name.clone(),
+            quorum: self.quorum,
+            leader: leader.as_ref().map(MemberRef::new),
+            leading: leader.is_some_and(|leader| leader.is_me),
+        }
+    }
+
+    /// Renders the election's gauge in the Prometheus text format.
+    pub(crate) fn metrics(&self) -> String {
+        let name = "foca_election_has_leader";
+        let help = "Whether this agent sees a leader in its election.";
+        let mut writer = PrometheusWriter::new();
+        writer.describe(name, MetricKind::Gauge, help);
+        writer.sample(name, &[], u64::from(self.inner.leader().is_some()));
+        writer.finish()
+    }
+}
