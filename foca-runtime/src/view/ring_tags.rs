@@ -63,7 +63,7 @@ impl TagWarnings {
     pub(crate) fn check<'a, I: Identity + 'a>(
         &self,
         counts: TagCounts,
-        members: impl Iterator<Item = &'a MemberView<I>> + Clone,
+        mut members: impl Iterator<Item = &'a MemberView<I>> + Clone,
     ) {
         if (1..counts.active).contains(&counts.without_zone)
             && admit(&self.zone)
@@ -81,7 +81,7 @@ impl TagWarnings {
 
         if counts.invalid_weight > 0
             && admit(&self.weight)
-            && let Some(member) = members.clone().find(|member| has_invalid_weight(member))
+            && let Some(member) = members.find(|member| has_invalid_weight(member))
         {
             warn!(
                 "the tag `weight` is not a positive number on {} of a ring's {} members, such as \
