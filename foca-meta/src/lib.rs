@@ -8,6 +8,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod age;
 mod compat;
 mod config;
 mod error;

@@ -10,12 +10,12 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 use crate::config::{EVENT_BYTES_MAX, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX};
 use crate::config::{RESPONSE_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::error::{EventError, FlushError, MetaError, QueryError};
+use crate::meta::datagram_builder::fits;
 use crate::meta::{Meta, has_stopped};
 use crate::outbox::{Message, Peer};
 use crate::query::incoming::UserQuery;
 use crate::query::is_active;
 use crate::user_events::log::UserEvent;
-use crate::wire::builder::fits;
 use crate::wire::query::Response;
 
 impl<I: Identity> Meta<I> {

@@ -1,6 +1,7 @@
 //! The [`Meta`] state machine, which routes inputs to its parts and transmits their output.
 
 mod application;
+pub(crate) mod datagram_builder;
 
 use core::fmt;
 use core::time::Duration;
@@ -12,6 +13,7 @@ use crate::config::MetaSettings;
 use crate::flush::Flush;
 use crate::gossip::Replica;
 use crate::gossip::anti_entropy::{report_unlisted, root_digest};
+use crate::meta::datagram_builder::DatagramBuilder;
 use crate::outbox::{Batch, Message, Outbox, Peer, datagrams_from};
 use crate::path_mtu::PathMtu;
 use crate::query::Queries;
@@ -21,7 +23,6 @@ use crate::store::Store;
 use crate::store::key::is_event;
 use crate::user_events::UserEvents;
 use crate::values::Values;
-use crate::wire::builder::DatagramBuilder;
 use crate::wire::entry::{Entry, Want, read};
 
 /// A sans-I/O state machine for metadata, user events and queries, driven alongside a [`Foca`].

@@ -11,9 +11,9 @@ use core::ops::RangeInclusive;
 
 use foca_core::Identity;
 
+use crate::age::Age;
 use crate::store::key::{Hashes, Key, is_event, position};
 use crate::store::slab::Slab;
-use crate::user_events::age::Age;
 use foca_base::range_sums::Range;
 
 /// The hash space is split into `2^BUCKET_BITS` equal ranges, whose digests are cached.

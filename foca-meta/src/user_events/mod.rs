@@ -3,7 +3,6 @@
 //! Members evict events in Lamport order. No event is therefore published until the local clock is
 //! synchronized with a peer's, and events are published no faster than they spread (`window`).
 
-pub(crate) mod age;
 mod evicted;
 pub(crate) mod log;
 mod start;
@@ -15,12 +14,12 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
+use crate::age::{Age, BootTime};
 use crate::config::{EVENTS_MAX, EVENTS_PENDING_MAX, MetaSettings};
 use crate::error::EventError;
 use crate::gossip::Replica;
 use crate::store::Store;
 use crate::store::key::Key;
-use crate::user_events::age::{Age, BootTime};
 use crate::user_events::evicted::{Evicted, OrderKey, Sender};
 use crate::user_events::log::{EventLog, RETAINED_MAX, UserEvent};
 use crate::user_events::start::Start;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-use crate::user_events::age::BootTime;
+use crate::age::BootTime;
 use crate::user_events::evicted::OrderKey;
 
 pub(super) struct Start {

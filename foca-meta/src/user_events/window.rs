@@ -10,10 +10,10 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
+use crate::age::BootTime;
 use crate::config::EVENTS_MAX;
 use crate::gossip::Replica;
 use crate::store::key::Key;
-use crate::user_events::age::BootTime;
 
 /// Number of events in flight that all senders share. More would only wait in gossip queues.
 const SHARED_EVENTS: usize = EVENTS_MAX / 4;

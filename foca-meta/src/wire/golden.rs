@@ -8,13 +8,13 @@ use foca_codec::PostcardCodec;
 use foca_core::Instant;
 use proptest::prelude::*;
 
+use crate::age::{Age, BootTime};
+use crate::meta::datagram_builder::DatagramBuilder;
 use crate::outbox::{Message, Peer};
 use crate::patch::Patches;
 use crate::query::Queries;
 use crate::store::key::{Hashes, is_event};
 use crate::store::{Item, Store};
-use crate::user_events::age::{Age, BootTime};
-use crate::wire::builder::DatagramBuilder;
 use crate::wire::entry::{Entry, Fragment, Version, Want, read};
 use crate::wire::query::{Query, Response};
 use foca_base::bytes::Writer;

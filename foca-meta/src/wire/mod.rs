@@ -1,6 +1,5 @@
 //! The wire format of metadata, events and queries, as specified in `docs/PROTOCOL.md`.
 
-pub(crate) mod builder;
 pub(crate) mod entry;
 #[cfg(test)]
 mod golden;

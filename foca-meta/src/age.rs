@@ -13,7 +13,7 @@ impl BootTime {
         Self(now + suspended)
     }
 
-    pub(super) const fn since(self, earlier: Self) -> Duration {
+    pub(crate) const fn since(self, earlier: Self) -> Duration {
         self.0.duration_since(earlier.0)
     }
 }
@@ -36,7 +36,7 @@ impl Age {
     }
 
     /// Returns how long this node has held the event.
-    pub(super) const fn held(self, now: BootTime) -> Duration {
+    pub(crate) const fn held(self, now: BootTime) -> Duration {
         now.since(self.measured_at)
     }
 

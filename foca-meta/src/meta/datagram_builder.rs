@@ -5,12 +5,12 @@ use alloc::vec::Vec;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity};
 
+use crate::age::BootTime;
 use crate::outbox::{Message, Peer, Reply};
 use crate::patch::Patches;
 use crate::query::Queries;
 use crate::store::Store;
 use crate::store::key::{Key, is_event, position};
-use crate::user_events::age::BootTime;
 use crate::wire::entry::{
     FORMAT, Version, Want, write_event, write_mark, write_sums, write_value, write_version,
     write_want, write_whole,
