@@ -7,7 +7,7 @@ use tracing::info;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
-use crate::tags::parse::Tags;
+use crate::tags::Tags;
 use crate::util::member_names::name_or_addr;
 use crate::util::member_ref::MemberRef;
 

@@ -12,6 +12,7 @@ mod cli;
 #[cfg(unix)]
 mod client;
 mod commands;
+mod context;
 #[cfg(unix)]
 mod control;
 mod daemon;
@@ -23,16 +24,19 @@ mod handlers;
 mod keyring;
 mod logging;
 mod metrics;
+mod peer_api;
 mod persist;
+mod program;
+mod signals;
 mod srv;
 mod tags;
 mod util;
 
 pub use cli::compat::{Cli, Command, DemoOptions, MEMBERS_MAX, MEMBERS_MIN, Profile, RunOptions};
-pub use cli::dispatch::program;
 pub use commands::demo::demo;
 pub use commands::run::run;
 pub use daemon::lifecycle::LEAVE_TIME_MAX;
-pub use daemon::signals::Signal;
 pub use error::Failure;
 pub use logging::{log_if_asked, log_to_stderr};
+pub use program::program;
+pub use signals::Signal;

@@ -19,13 +19,13 @@ use crate::cli::client_args as client;
 use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
 use crate::cli::effective_settings::{BIND, BIND_ADDR, Settings};
+#[cfg(unix)]
+use crate::cli::handler_spec::{Handler, parse_handler, split_handlers_warning};
 use crate::cli::profile::{accept_fast, is_fast};
 use crate::cli::tuning::Tuning;
 #[cfg(not(unix))]
 use crate::cli::unix_only;
-#[cfg(unix)]
-use crate::handlers::spec::{Handler, parse_handler, split_handlers_warning};
-use crate::tags::parse::parse_tag;
+use crate::tags::parse_tag;
 use crate::util::member_names::parse_name;
 use crate::util::time::parse_time;
 use crate::{DemoOptions, Failure, RunOptions};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 
-use crate::tags::parse::parse_tag;
+use crate::tags::parse_tag;
 use crate::util::time::parse_time;
 
 const AGENT_HELP: &str = "Control socket of the agent. Defaults to the FOCA_AGENT environment \

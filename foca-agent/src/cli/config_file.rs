@@ -501,7 +501,7 @@ mod tests {
     use super::*;
     use crate::cli::args::lenient;
     use crate::cli::effective_settings::Settings;
-    use crate::tags::parse::Tags;
+    use crate::tags::Tags;
     use crate::util::test_input::Generator;
 
     /// Parses a config file with the given `run` arguments. Errors start with `LINE:COLUMN`.

@@ -5,8 +5,9 @@ pub(crate) mod args;
 pub(crate) mod client_args;
 pub(crate) mod compat;
 pub(crate) mod config_file;
-pub(crate) mod dispatch;
 pub(crate) mod effective_settings;
+#[cfg(unix)]
+pub(crate) mod handler_spec;
 pub(crate) mod profile;
 pub(crate) mod tuning;
 #[cfg(not(unix))]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::client::schema::MemberRef;
-use crate::daemon::status::{Status, UnresponsivePeer};
+use crate::peer_api::status::{Status, UnresponsivePeer};
 
 /// Age in seconds below which a probe failure counts as recent.
 pub(crate) const HOUR: u64 = 3_600;

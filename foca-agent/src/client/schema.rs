@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::daemon::status::ActiveTuning;
 use crate::election::ElectionStatus;
 use crate::faults::Fault;
+use crate::peer_api::status::ActiveTuning;
 pub(crate) use crate::util::member_ref::MemberRef;
 
 /// The response of `GET /v1/info`.

@@ -9,15 +9,15 @@ use foca_runtime_tokio::protocol::Node;
 use tracing::warn;
 
 use crate::cli::args::AgentOptions;
-use crate::daemon::address::is_assigned;
 use crate::daemon::bind::Addresses;
 use crate::daemon::http;
 use crate::daemon::startup::{DEFAULT_NAME_VAR, Startup};
-use crate::daemon::status::ActiveTuning;
 use crate::keyring::encryption_policy::EncryptionPolicy;
+use crate::peer_api::status::ActiveTuning;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
-use crate::tags::parse as tags;
+use crate::tags;
+use crate::util::address::is_assigned;
 use crate::util::stdout::put;
 use crate::{Failure, election, srv};
 

@@ -12,7 +12,7 @@ use crate::client::responses::Query;
 use crate::client::schema::Member;
 use crate::commands::log;
 use crate::commands::ping::STATUS_TIMEOUT;
-use crate::daemon::status::{STATUS, Status};
+use crate::peer_api::status::{STATUS, Status};
 use crate::util::member_names::{called, few, is_name_of, unknown_name};
 use crate::util::time::{age, now};
 

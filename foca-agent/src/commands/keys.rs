@@ -24,10 +24,10 @@ use tokio::time::timeout;
 
 use crate::Failure;
 use crate::cli::args::KeysOptions;
-use crate::daemon::address;
 use crate::keyring::encryption_policy::cluster_tag;
 use crate::keyring::report::key_name;
 use crate::keyring::source::Source;
+use crate::util::address;
 use crate::util::stdout::put;
 use crate::util::thread::unblock;
 

@@ -17,8 +17,8 @@ use crate::Failure;
 use crate::cli::client_args::{ClientOptions, LeadOptions};
 use crate::client::connection::Agent;
 use crate::client::output::{note, warn};
-use crate::daemon::signals::ignores_hangup;
-use crate::daemon::tasks::Tasks;
+use crate::signals::ignores_hangup;
+use crate::util::tasks::Tasks;
 
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

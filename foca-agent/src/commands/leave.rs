@@ -7,7 +7,7 @@ use crate::Failure;
 use crate::cli::client_args::ClientOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text, warn};
-use crate::daemon::lifecycle_requests::LeaveReport;
+use crate::context::lifecycle_requests::LeaveReport;
 
 /// How long to wait, after the agent has left the cluster, for it to close its control socket.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -14,7 +14,7 @@ use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
 use crate::client::schema::{Entry, MemberRef};
 use crate::client::selector::Selector;
-use crate::daemon::forget::{forgotten, is_copy, parse_forget_members};
+use crate::peer_api::forget::{forgotten, is_copy, parse_forget_members};
 use crate::util::member_names::with_name;
 use crate::util::time::date;
 

@@ -8,7 +8,7 @@ use crate::client::connection::Agent;
 use crate::client::output::{print_json, print_text};
 use crate::client::responses::Query;
 use crate::client::schema::{Info, Response};
-use crate::daemon::status::{STATUS, Status};
+use crate::peer_api::status::{STATUS, Status};
 use crate::util::member_names::{members, printable};
 
 /// Timeout of the status query.

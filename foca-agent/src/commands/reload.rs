@@ -8,8 +8,8 @@ use crate::Failure;
 use crate::cli::client_args::ReloadOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text, warn};
+use crate::context::lifecycle_requests::ReloadReport;
 use crate::control::pid_link::PidLink;
-use crate::daemon::lifecycle_requests::ReloadReport;
 
 pub(crate) fn reload(options: &ReloadOptions) -> Result<(), Failure> {
     let agent = match options.pid {

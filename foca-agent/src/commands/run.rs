@@ -7,23 +7,23 @@ use foca_runtime_tokio::Transports;
 use tracing::{info, warn};
 
 use crate::cli::args::AgentOptions;
+use crate::context::Context;
 use crate::daemon::background_tasks::Services;
 use crate::daemon::bind::{Addresses, log_startup};
-use crate::daemon::context::Context;
 use crate::daemon::event_log::EventLog;
 use crate::daemon::http;
 use crate::daemon::lifecycle::run_until_signal;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
-use crate::daemon::signals::Signals;
 use crate::daemon::startup::Startup;
 use crate::daemon::systemd::Notifier;
 use crate::election::{self, Election};
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::persist::files::Files;
+use crate::persist::local_tags::LocalTags;
 use crate::persist::snapshot_load::OnDamage;
-use crate::tags::overrides::LocalTags;
-use crate::tags::parse as tags;
+use crate::signals::Signals;
+use crate::tags;
 use crate::{Failure, RunOptions};
 
 /// Runs the agent until a signal makes it leave the cluster.

@@ -15,10 +15,10 @@ use crate::control::query::parse_filters;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unavailable, unknown_member,
 };
-use crate::daemon::forget::{address_event, forget, member_events};
-use crate::daemon::internal_queries::RESERVED_PREFIX;
+use crate::peer_api::forget::{address_event, forget, member_events};
 use crate::util::member_names::{matches_member, name, unknown_name, with_name};
 use crate::util::member_ref::MemberRef;
+use crate::util::reserved_names::RESERVED_PREFIX;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

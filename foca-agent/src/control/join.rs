@@ -12,8 +12,8 @@ use tracing::{info, warn};
 
 use crate::control::lifecycle::stopping;
 use crate::control::request::{bad_request, parse_body};
-use crate::daemon::address;
 use crate::metrics::JOINS_REFUSED;
+use crate::util::address;
 use crate::{Failure, srv};
 
 /// How long a request waits for its seeds to respond.

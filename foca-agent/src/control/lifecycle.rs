@@ -6,8 +6,8 @@ use foca_http::{Body, Problem, json};
 use http::{Response, StatusCode};
 use tokio::time::timeout;
 
+use crate::context::lifecycle_requests::Requests;
 use crate::control::request::unavailable;
-use crate::daemon::lifecycle_requests::Requests;
 
 /// How long a request waits for the reload to finish. A reload can block if one of its files is a
 /// pipe or is on a hung mount.

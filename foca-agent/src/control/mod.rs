@@ -23,7 +23,7 @@ use tracing::{info, warn};
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
-use crate::daemon::context::Context;
+use crate::context::Context;
 use crate::faults::{RaisedFault, raise};
 use crate::util::thread::unblock;
 use directory::Directory;

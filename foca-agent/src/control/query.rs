@@ -20,10 +20,10 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::cli::handler_spec::is_user_name;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unknown_member,
 };
-use crate::handlers::spec::is_user_name;
 use crate::handlers::stderr::split_stderr;
 use crate::util::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
 use crate::util::member_ref::MemberRef;
@@ -71,7 +71,7 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let lines = members.iter().flat_map(|member| common.line(member, None));
         Body::from(Vec::from_iter(lines))
     } else {
-        let is_status = query.name == crate::daemon::status::STATUS;
+        let is_status = query.name == crate::peer_api::status::STATUS;
         let responses = ResponseStream {
             job: Arc::new(Job {
                 handle: handle.clone(),

@@ -6,7 +6,7 @@ use foca_runtime_tokio::limits::QUERY_NAME_BYTES_MAX;
 use http::StatusCode;
 use serde::Deserialize;
 
-use crate::handlers::spec::is_valid_name;
+use crate::cli::handler_spec::is_valid_name;
 
 pub(crate) fn bad_request(code: &'static str, problem: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, code, problem)

@@ -12,15 +12,15 @@ use tokio::time::timeout;
 use tower_service::Service;
 use tracing::info;
 
+use crate::context::Context;
 use crate::control::events::{post_event, post_forget};
 use crate::control::join::post_join;
 use crate::control::lifecycle::{post_leave, post_reload};
 use crate::control::query::query;
 use crate::control::request::{WARNING_HEADER, bad_request, parse_body};
-use crate::daemon::context::Context;
 use crate::election::{self, Election};
-use crate::tags::overrides::LocalTags;
-use crate::tags::parse::{NAME, Tags, checked, describe};
+use crate::persist::local_tags::LocalTags;
+use crate::tags::{NAME, Tags, checked, describe};
 
 /// How long a tag update waits for the state file to be flushed. It must stay below the 30 s after
 /// which clients time out.

@@ -5,21 +5,21 @@ use std::sync::Arc;
 use foca_http::StatusService;
 
 use crate::Failure;
-use crate::daemon::context::Context;
+use crate::context::Context;
+use crate::context::lifecycle_requests::Requests;
 use crate::daemon::http_extension::{Audience, Extension};
-use crate::daemon::internal_queries::Dispatcher;
-use crate::daemon::lifecycle_requests::Requests;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::reload::Reloader;
-use crate::daemon::signals::Hangups;
-use crate::daemon::status::ActiveTuning;
 use crate::daemon::systemd::Notifier;
-use crate::daemon::tasks::Tasks;
 #[cfg(unix)]
 use crate::handlers::Handlers;
 use crate::keyring::rotation::{Rotation, watch};
+use crate::peer_api::dispatcher::Dispatcher;
+use crate::peer_api::status::ActiveTuning;
 use crate::persist::files::Files;
 use crate::persist::writer::WriterTask;
+use crate::signals::Hangups;
+use crate::util::tasks::Tasks;
 
 /// The tasks that run beside the node. Dropping this value aborts them.
 pub(crate) struct Services {

@@ -7,8 +7,8 @@ use foca_runtime_tokio::error::AddressError;
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Seed, TokioSockets, Transports};
 use tracing::{info, warn};
 
-use crate::daemon::address::{self, invalid, unusable};
 use crate::daemon::node::bind_to;
+use crate::util::address::{self, invalid, unusable};
 use crate::util::member_names::members;
 use crate::{Failure, RunOptions, srv};
 

@@ -10,8 +10,8 @@ use tracing::{info, warn};
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
-use crate::daemon::address;
-use crate::daemon::tasks::Tasks;
+use crate::util::address;
+use crate::util::tasks::Tasks;
 use crate::util::thread::spawn_thread;
 
 /// The port to use if the `--http` address does not specify one.

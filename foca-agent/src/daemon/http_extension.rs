@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use foca_http::StatusService;
 use serde::Serialize;
 
-use crate::daemon::status::ActiveTuning;
 use crate::election::{Election, ElectionStatus};
 use crate::faults::{self, Fault};
 #[cfg(unix)]
 use crate::handlers::{HandlerInfo, Handlers};
+use crate::peer_api::status::ActiveTuning;
 
 /// The parts of the agent that report on themselves.
 #[derive(Clone)]

@@ -8,11 +8,11 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::Failure;
+use crate::context::lifecycle_requests::LeaveReport;
 use crate::daemon::background_tasks::Services;
 use crate::daemon::event_log::EventLog;
-use crate::daemon::lifecycle_requests::LeaveReport;
 use crate::daemon::node::Member;
-use crate::daemon::signals::Signals;
+use crate::signals::Signals;
 
 /// Timeout of a graceful leave, including the time to send pending events and tag changes.
 pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
@@ -146,7 +146,7 @@ mod tests {
     use crate::cli::args::LogFormat;
     use crate::daemon::node::{bind_to, started};
     use crate::daemon::systemd::Notifier;
-    use crate::daemon::tasks::Tasks;
+    use crate::util::tasks::Tasks;
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Transports};
     use tokio::time::sleep;
 

@@ -6,11 +6,11 @@ use foca_http::StatusService;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
+use crate::context::Context;
 #[cfg(unix)]
 use crate::control::Control;
-use crate::daemon::context::Context;
 use crate::daemon::http::HttpServer;
-use crate::daemon::tasks::Tasks;
+use crate::util::tasks::Tasks;
 
 /// The configured listeners, bound but not yet serving.
 pub(crate) struct Listeners {

@@ -10,10 +10,10 @@ use tracing::warn;
 use crate::Failure;
 use crate::cli::args::{AgentOptions, RETENTION_DEFAULT};
 use crate::persist::files::check_distinct_paths;
+use crate::persist::local_tags::Layers;
 use crate::persist::snapshot::{Owner, State};
 use crate::persist::snapshot_load::{self as state_file, OnDamage};
-use crate::tags::overrides::Layers;
-use crate::tags::parse::{NAME, Tags};
+use crate::tags::{NAME, Tags};
 use crate::util::member_names::parse_name;
 use crate::util::near_miss::has_variable;
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use foca_runtime_tokio::{ChangeKind, MemberView, NodeId, RosterChange, Update, Updates};
 use tokio::time::{Instant, sleep_until};
 
+use crate::cli::handler_spec::{Handler, JOIN, LEAVE, MEMBER_EVENTS, UPDATE};
 use crate::handlers::metrics::Counters;
 use crate::handlers::runner::Runner;
 use crate::handlers::serf_format::line;
-use crate::handlers::spec::{Handler, JOIN, LEAVE, MEMBER_EVENTS, UPDATE};
 
 /// Time per cluster member that is added to the minimum interval between batches of handler runs.
 /// The interval grows with the cluster because changes become more frequent, and starting a process
@@ -199,9 +199,9 @@ mod tests {
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
 
     use super::*;
+    use crate::cli::handler_spec::parse_handler;
     use crate::daemon::node::started;
     use crate::handlers::metrics::metrics;
-    use crate::handlers::spec::parse_handler;
 
     #[test]
     fn only_large_clusters_wait_between_batches() {

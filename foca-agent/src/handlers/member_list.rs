@@ -8,9 +8,9 @@ use foca_runtime_tokio::Updates;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 
+use crate::cli::handler_spec::{Handler, MEMBERS};
 use crate::faults::raise;
 use crate::handlers::runner::Runner;
-use crate::handlers::spec::{Handler, MEMBERS};
 use crate::util::member_names::few;
 
 /// How long the member list must be unchanged before the command runs.
@@ -130,9 +130,9 @@ mod tests {
     use foca_runtime_tokio::Handle;
 
     use super::*;
+    use crate::cli::handler_spec::parse_handler;
     use crate::daemon::node::{alone, started};
-    use crate::daemon::tasks::with_timeout;
-    use crate::handlers::spec::parse_handler;
+    use crate::util::tasks::with_timeout;
 
     #[test]
     fn backoff_doubles_up_to_the_limit() {

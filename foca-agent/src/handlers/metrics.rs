@@ -6,8 +6,8 @@ use std::time::Duration;
 use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
 use serde::Serialize;
 
+use crate::cli::handler_spec::Handler;
 use crate::handlers::process::Outcome;
-use crate::handlers::spec::Handler;
 use crate::util::mutex::lock;
 use crate::util::time::now;
 

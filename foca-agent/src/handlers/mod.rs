@@ -7,7 +7,6 @@ mod process;
 mod reaper;
 mod runner;
 mod serf_format;
-pub(crate) mod spec;
 pub(crate) mod stderr;
 mod user_events;
 
@@ -16,15 +15,15 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 
-use crate::daemon::context::Context;
-use crate::daemon::internal_queries::Dispatcher;
-use crate::daemon::tasks::Tasks;
+use crate::cli::handler_spec::{Handler, LEAVE};
+use crate::context::Context;
+use crate::peer_api::dispatcher::Dispatcher;
+use crate::util::tasks::Tasks;
 pub(crate) use metrics::HandlerInfo;
 use metrics::metrics;
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
-use spec::Handler;
 use user_events::{QUEUE_CAPACITY, RunningHandler};
 
 /// The running handlers of an agent. Clones share them.
@@ -58,7 +57,7 @@ impl Handlers {
             let event_runner = Arc::clone(&runner);
             if runner.handler.is_list_handler() {
                 tasks.spawn(async move { member_list::run(&member_runner).await });
-            } else if runner.handler.subscribes_to(spec::LEAVE) {
+            } else if runner.handler.subscribes_to(LEAVE) {
                 leave_handlers.spawn(async move { member_events::run(&member_runner).await });
             } else {
                 tasks.spawn(async move { member_events::run(&member_runner).await });

@@ -265,7 +265,7 @@ mod tests {
     use tokio::time::{advance, pause, resume};
 
     use super::*;
-    use crate::daemon::tasks::with_timeout;
+    use crate::util::tasks::with_timeout;
 
     async fn shell(script: &str, input: &str, time_limit: Duration) -> RunOutput {
         let mut command = Command::new("/bin/sh");

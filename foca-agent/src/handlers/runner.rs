@@ -13,9 +13,9 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
+use crate::cli::handler_spec::Handler;
 use crate::handlers::metrics::Counters;
 use crate::handlers::process::{Outcome, RunOutput, run};
-use crate::handlers::spec::Handler;
 use crate::util::member_names::name_or_addr;
 use crate::util::mutex::lock;
 

@@ -6,7 +6,7 @@ use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use foca_runtime_tokio::text::sanitize_lines;
 use foca_runtime_tokio::{Handle, NodeId};
 
-use crate::daemon::status::{STATUS, Status};
+use crate::peer_api::status::{STATUS, Status};
 
 /// The line that separates stdout from stderr in a query response.
 const SEPARATOR: &str = "\n--- stderr ---\n";

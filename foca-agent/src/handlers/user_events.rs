@@ -9,11 +9,11 @@ use foca_runtime_tokio::{NodeId, Query};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use crate::daemon::tasks::spawn;
+use crate::cli::handler_spec::{QUERY, USER, is_user_name};
 use crate::handlers::process::Outcome;
 use crate::handlers::runner::Runner;
-use crate::handlers::spec::{QUERY, USER, is_user_name};
 use crate::handlers::stderr::{STDERR_BYTES_RESERVED, accepts_stderr, append_stderr};
+use crate::util::tasks::spawn;
 
 /// Capacity of each handler's queue of user events. Events that arrive while it is full are
 /// dropped.
@@ -151,9 +151,9 @@ mod tests {
     use tokio::time::sleep;
 
     use super::*;
+    use crate::cli::handler_spec::parse_handler;
     use crate::daemon::node::alone;
-    use crate::daemon::tasks::with_timeout;
-    use crate::handlers::spec::parse_handler;
+    use crate::util::tasks::with_timeout;
 
     #[tokio::test]
     async fn dropped_events_are_counted() {

@@ -11,11 +11,9 @@ use foca_runtime_tokio::crypto::{ClusterTag, SealingKey};
 use tracing::warn;
 
 use crate::Failure;
+use crate::util::reserved_names::SECRET_VARIABLE;
 use crate::util::stdout::put;
 use crate::util::thread::unblock;
-
-/// Environment variable that holds the secret.
-pub(crate) const VARIABLE: &str = "FOCA_SECRET";
 
 /// Name of the systemd credential that holds the secret.
 const CREDENTIAL: &str = "foca-secret";
@@ -33,7 +31,7 @@ pub(crate) fn is_required() -> bool {
 #[derive(Clone)]
 pub(crate) enum Source {
     File(PathBuf),
-    /// The environment variable [`VARIABLE`].
+    /// The environment variable [`SECRET_VARIABLE`].
     Variable,
     /// The file of a systemd credential.
     Credential(PathBuf),
@@ -56,7 +54,7 @@ impl Source {
             (!is_missing).then_some(Self::Credential(path))
         };
         file.map(|path| Self::File(path.to_owned()))
-            .or_else(|| std::env::var_os(VARIABLE).map(|_| Self::Variable))
+            .or_else(|| std::env::var_os(SECRET_VARIABLE).map(|_| Self::Variable))
             .or_else(credential)
     }
 
@@ -109,7 +107,8 @@ impl Source {
 }
 
 fn read_variable() -> io::Result<Secret> {
-    let text = std::env::var(VARIABLE).map_err(|_| io::Error::other("it is not valid UTF-8"))?;
+    let text =
+        std::env::var(SECRET_VARIABLE).map_err(|_| io::Error::other("it is not valid UTF-8"))?;
     if Path::new(text.trim()).is_file() {
         let problem = "it names a file, which --secret-file is for";
         return Err(io::Error::other(problem));
@@ -121,7 +120,7 @@ impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => write!(f, "the secret file {path:?}"),
-            Self::Variable => write!(f, "the variable {VARIABLE}"),
+            Self::Variable => write!(f, "the variable {SECRET_VARIABLE}"),
             Self::Credential(_) => write!(f, "the credential {CREDENTIAL}"),
         }
     }

@@ -10,13 +10,13 @@ use tokio::time::sleep;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
-use crate::daemon::tasks::Tasks;
 use crate::persist::atomic_file::AtomicFile;
 use crate::persist::backup::{back_up_foreign, report_foreign};
+use crate::persist::local_tags::LocalTags;
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
 use crate::persist::writer::{Kind, Writer, WriterTask};
-use crate::tags::overrides::LocalTags;
+use crate::util::tasks::Tasks;
 
 /// Minimum interval between writes of the `--filename` file, which lists the members' addresses.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -241,7 +241,7 @@ mod tests {
     use super::*;
     use crate::cli::args::{Action, Arguments};
     use crate::daemon::node::alone;
-    use crate::tags::overrides::Layers;
+    use crate::persist::local_tags::Layers;
 
     #[test]
     fn addresses_are_sorted_by_number() {

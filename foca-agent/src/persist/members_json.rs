@@ -47,7 +47,7 @@ pub(crate) fn contents(handle: &Handle) -> String {
 mod tests {
     use super::*;
     use crate::daemon::node::alone;
-    use crate::daemon::tasks::with_timeout;
+    use crate::util::tasks::with_timeout;
 
     #[tokio::test]
     async fn control_characters_in_tags_are_replaced() {

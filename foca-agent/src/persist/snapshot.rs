@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::args::RETENTION_DEFAULT;
 use crate::metrics::STATE_TAGS_OMITTED;
-use crate::tags::parse::{NAME, Tags, tag_bytes};
+use crate::tags::{NAME, Tags, tag_bytes};
 use crate::util::time::{UNIX_SECONDS_MAX, unix_seconds};
 
 /// Minimum interval between writes of the state file that are caused by membership changes.

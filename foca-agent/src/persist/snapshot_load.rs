@@ -11,7 +11,7 @@ use tracing::warn;
 
 use crate::Failure;
 use crate::persist::snapshot::{Owner, State};
-use crate::tags::parse::{NAME, Tags, checked};
+use crate::tags::{NAME, Tags, checked};
 use crate::util::text_file;
 
 /// Size limit of a state file. The largest valid file takes 31 MiB: this agent and each of 64

@@ -10,10 +10,10 @@ use tokio::sync::{Mutex, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info};
 
-use crate::daemon::tasks::Tasks;
 use crate::faults::{RaisedFault, raise};
 use crate::metrics::{Counter, FILE_WRITES_DELAYED};
 use crate::persist::atomic_file::AtomicFile;
+use crate::util::tasks::Tasks;
 use crate::util::thread::unblock;
 
 /// Interval between checks that a written file has not been removed or truncated. Failed writes are

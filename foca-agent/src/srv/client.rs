@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use simple_dns::rdata::{OPT, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
 
-use crate::daemon::address::wildcard;
+use crate::util::address::wildcard;
 
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 const DNS_PORT: u16 = 53;

@@ -1,11 +1,14 @@
-//! Formatting, parsing, file and thread utilities.
+//! Formatting, parsing, file, task and thread utilities.
 
+pub(crate) mod address;
 pub(crate) mod blocking;
 pub(crate) mod member_names;
 pub(crate) mod member_ref;
 pub(crate) mod mutex;
 pub(crate) mod near_miss;
+pub(crate) mod reserved_names;
 pub(crate) mod stdout;
+pub(crate) mod tasks;
 #[cfg(test)]
 pub(crate) mod test_input;
 pub(crate) mod text_file;

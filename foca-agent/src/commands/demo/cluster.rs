@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use crate::Failure;
 use crate::commands::demo::row::{PeerState, ProcessState, Row};
 use crate::daemon::node::{Member, bind_to};
-use crate::daemon::tasks::spawn;
-use crate::tags::parse::Tags;
+use crate::tags::Tags;
+use crate::util::tasks::spawn;
 
 /// Capacity of the event queue that all demo members share. While it is full, their events wait.
 const OBSERVATIONS_MAX: usize = 1_024;

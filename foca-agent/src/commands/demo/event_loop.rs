@@ -12,7 +12,7 @@ use crate::commands::demo::row::Row;
 use crate::commands::demo::style::Colours;
 use crate::commands::demo::terminal::Frame;
 use crate::commands::demo::timeline::Timeline;
-use crate::daemon::signals::Signals;
+use crate::signals::Signals;
 use crate::util::stdout::put;
 
 /// Time between two frames.

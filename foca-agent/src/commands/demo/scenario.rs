@@ -10,7 +10,7 @@ use crate::commands::demo::row::PeerState;
 use crate::commands::demo::summary::summary;
 use crate::commands::demo::terminal::Frame;
 use crate::commands::demo::timeline::{LINES_PER_KIND_MAX, Step};
-use crate::daemon::signals::Signals;
+use crate::signals::Signals;
 use crate::util::stdout::put;
 use crate::{DemoOptions, Failure};
 

@@ -15,11 +15,11 @@ use crate::commands::keys::keys;
 use crate::commands::lead::lead;
 use crate::commands::man::man;
 use crate::commands::run::run_with_options;
-use crate::daemon::tasks::Tasks;
 use crate::keyring::source::new_secret;
 use crate::logging::{
     self, is_journal, log_if_asked, log_through_queue, log_warnings, print_error,
 };
+use crate::util::tasks::Tasks;
 use crate::{Failure, demo};
 
 /// The exit code for an invalid command line or config file, as in clap.

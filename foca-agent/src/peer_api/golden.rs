@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime};
 use foca_runtime_tokio::NodeId;
 use foca_runtime_tokio::metadata::NamedEvent;
 
-use crate::daemon::forget::{forget, member_events};
 use crate::daemon::node::started;
-use crate::daemon::status::{STATUS, Status};
 use crate::keyring::report::{KEYS, Keys};
+use crate::peer_api::forget::{forget, member_events};
+use crate::peer_api::status::{STATUS, Status};
 
 /// Returns the example for a query or event.
 fn example(name: &str) -> &'static str {

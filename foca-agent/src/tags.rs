@@ -7,9 +7,9 @@ use foca_runtime_tokio::limits::VALUE_BYTES_MAX;
 use foca_runtime_tokio::text::sanitize;
 
 use crate::Failure;
-use crate::keyring::source::VARIABLE as SECRET;
 use crate::util::member_names::parse_name;
 use crate::util::near_miss::{has_invisible, has_variable, second_tag};
+use crate::util::reserved_names::SECRET_VARIABLE;
 use crate::util::text_file;
 use crate::util::thread::unblock;
 
@@ -240,8 +240,8 @@ fn assigned_secret(line: &str) -> Option<&str> {
     let code = &line[..comment_start(line).unwrap_or(line.len())];
     // Pasted text can have no-break spaces, zero-width characters and typographic quotes.
     let is_filler = |char: char| matches!(char, ' ' | '\t' | '"' | '\'') || !char.is_ascii();
-    code.match_indices(SECRET).find_map(|(offset, _)| {
-        let rest = line[offset + SECRET.len()..].trim_start_matches(is_filler);
+    code.match_indices(SECRET_VARIABLE).find_map(|(offset, _)| {
+        let rest = line[offset + SECRET_VARIABLE.len()..].trim_start_matches(is_filler);
         rest.strip_prefix(['=', ':']).map(str::trim_start)
     })
 }
@@ -264,12 +264,12 @@ fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> 
         if let Some(secret) = assigned_secret(line) {
             if secret.starts_with(['"', '\'']) && !secret[1..].contains(&secret[..1]) {
                 return Err(locate(format!(
-                    "{SECRET} has no closing quote on this line: move it to another file"
+                    "{SECRET_VARIABLE} has no closing quote on this line: move it to another file"
                 )));
             }
             warn(locate(format!(
-                "this line is omitted because it sets {SECRET}, but every other line is public: \
-                 move the secret to another file, and rotate it if an agent before 0.1.7 has \
+                "this line is omitted because it sets {SECRET_VARIABLE}, but every other line \
+                 is public: move the secret to another file, and rotate it if an agent before 0.1.7 has \
                  published it"
             )));
             continue;

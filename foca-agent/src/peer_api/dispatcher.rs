@@ -7,13 +7,10 @@ use foca_runtime_tokio::metadata::{AnyEvent, NamedEvent, UserEvents};
 use foca_runtime_tokio::{Handle, NodeId, Queries, Query};
 use tokio::time::Instant;
 
-use crate::daemon::forget::forget;
-use crate::daemon::status::{ActiveTuning, STATUS, Status};
 use crate::keyring::report::{KEYS, KeyReporter};
-
-/// Prefix of the query and event names that are reserved for the agent. User events, user queries
-/// and handlers cannot have such names.
-pub(crate) const RESERVED_PREFIX: char = '_';
+use crate::peer_api::forget::forget;
+use crate::peer_api::status::{ActiveTuning, STATUS, Status};
+use crate::util::reserved_names::RESERVED_PREFIX;
 
 /// How long a status response is cached, because building one visits every member.
 const STATUS_TTL: Duration = Duration::from_millis(200);
@@ -105,7 +102,7 @@ mod tests {
 
     use super::*;
     use crate::daemon::node::alone;
-    use crate::daemon::tasks::with_timeout;
+    use crate::util::tasks::with_timeout;
 
     #[tokio::test]
     async fn only_unreserved_names_are_passed_on() {

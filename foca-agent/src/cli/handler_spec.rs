@@ -9,7 +9,7 @@ use foca_runtime_tokio::{MemberView, View};
 use serde::Deserialize;
 use tracing::warn;
 
-use crate::daemon::internal_queries::RESERVED_PREFIX;
+use crate::util::reserved_names::RESERVED_PREFIX;
 use crate::util::time::parse_time;
 
 /// The event pattern that matches all events, as in serf.

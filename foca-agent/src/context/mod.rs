@@ -1,13 +1,15 @@
 //! State shared by the services of a running agent.
 
+pub(crate) mod lifecycle_requests;
+
 use std::sync::Arc;
 
 use foca_runtime_tokio::Handle;
 
 use crate::cli::args::AgentOptions;
-use crate::daemon::lifecycle_requests::Requests;
+use crate::context::lifecycle_requests::Requests;
 use crate::election::Election;
-use crate::tags::overrides::LocalTags;
+use crate::persist::local_tags::LocalTags;
 
 /// The node, options and tags of a running agent. Clones share them.
 #[derive(Clone)]

@@ -6,7 +6,7 @@ use foca_runtime_tokio::Handle;
 use foca_runtime_tokio::error::MetaError;
 
 use crate::persist::writer::Writer;
-use crate::tags::parse::Tags;
+use crate::tags::Tags;
 use crate::util::mutex::lock;
 
 /// The local node's tags. Clones share them.

@@ -1,4 +1,0 @@
-//! The local member's tags.
-
-pub(crate) mod overrides;
-pub(crate) mod parse;
