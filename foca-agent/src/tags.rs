@@ -128,10 +128,11 @@ fn collect(
 /// Parses a line as shells, `.env` files and Kubernetes write it: `export KEY="VALUE" # comment`.
 fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, String), String> {
     let Some((left, right)) = line.split_once('=') else {
-        return Err(match starts_json_object(line) {
-            true => "this is JSON, as in serf's tags file: write one KEY=VALUE per line".to_owned(),
+        return Err(if starts_json_object(line) {
+            "this is JSON, as in serf's tags file: write one KEY=VALUE per line".to_owned()
+        } else {
             // Not quoted, because that is what a secret file passed by mistake looks like.
-            false => "this is not KEY=VALUE".to_owned(),
+            "this is not KEY=VALUE".to_owned()
         });
     };
     let key = match left.trim().split_once(char::is_whitespace) {
@@ -461,9 +462,10 @@ mod tests {
                 let export = random.pick(&["", "export "]);
                 let equals = random.pick(&["=", " = "]);
                 let comment = random.pick(&["", " # it's \"x\""]);
-                text += &match value.contains(['#', '"', '\'']) {
-                    true => format!("{export}{key}{equals}{value:?}{comment}\n"),
-                    false => format!("{export}{key}{equals}{value}{comment}\n"),
+                text += &if value.contains(['#', '"', '\'']) {
+                    format!("{export}{key}{equals}{value:?}{comment}\n")
+                } else {
+                    format!("{export}{key}{equals}{value}{comment}\n")
                 };
             }
             let saved = text_file::decode(&random.save(&text)).unwrap();

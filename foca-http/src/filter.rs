@@ -67,9 +67,10 @@ impl Filter {
     pub fn accepts<'a>(&self, tag: impl FnOnce(&str) -> &'a str) -> bool {
         // Applications can publish tag values with surrounding whitespace.
         let value = trim(tag(&self.key));
-        let is_match = match self.is_pattern {
-            true => !value.is_empty() && patterns(&self.value).any(|glob| matches(glob, value)),
-            false => value == self.value,
+        let is_match = if self.is_pattern {
+            !value.is_empty() && patterns(&self.value).any(|glob| matches(glob, value))
+        } else {
+            value == self.value
         };
         is_match != self.is_negated
     }
@@ -106,11 +107,12 @@ impl Filter {
     /// Returns a message that names the limit.
     pub fn check_total(filters: &[Self]) -> Result<(), String> {
         let patterns = filters.iter().filter(|filter| filter.is_pattern);
-        match patterns.map(|filter| filter.value.len()).sum::<usize>() > PATTERNS_BYTES_MAX {
-            true => Err(format!(
+        if patterns.map(|filter| filter.value.len()).sum::<usize>() > PATTERNS_BYTES_MAX {
+            Err(format!(
                 "the patterns together exceed {PATTERNS_BYTES_MAX} bytes"
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }

@@ -132,15 +132,17 @@ fn suggest(filter: &Filter, known: &str) -> String {
     let key = filter.key();
     let not = if filter.is_negated() { "!" } else { "" };
     let globs = filter.value().split([',', '|']).map(to_glob).map(|glob| {
-        match glob.eq_ignore_ascii_case(known) {
-            true => known.to_owned(),
-            false => glob,
+        if glob.eq_ignore_ascii_case(known) {
+            known.to_owned()
+        } else {
+            glob
         }
     });
-    let globs = Vec::from_iter(globs).join(",");
-    match globs.contains([',', '*']) && glob_matches(&globs, known) {
-        true => format!("{key}{not}~{globs}"),
-        false => format!("{key}{not}={known}"),
+    let globs = globs.collect::<Vec<_>>().join(",");
+    if globs.contains([',', '*']) && glob_matches(&globs, known) {
+        format!("{key}{not}~{globs}")
+    } else {
+        format!("{key}{not}={known}")
     }
 }
 
@@ -271,12 +273,16 @@ fn diagnose<'a>(
         let filter = format!("key~{glob}").parse::<Filter>();
         !filter.is_ok_and(|filter| values.iter().any(|known| filter.accepts(|_| known)))
     };
-    let unused: Vec<&str> = match filter.is_pattern() {
-        true => value.split(',').map(str::trim).filter(is_unused).collect(),
-        false => vec![value],
+    let unused: Vec<&str> = if filter.is_pattern() {
+        value.split(',').map(str::trim).filter(is_unused).collect()
+    } else {
+        vec![value]
     };
     let compared = &unused[..unused.len().min(COMPARED_ITEMS_MAX)];
-    let globs = Vec::from_iter(compared.iter().flat_map(|typed| undecorate(typed)));
+    let globs: Vec<_> = compared
+        .iter()
+        .flat_map(|typed| undecorate(typed))
+        .collect();
     let is_decorated = |known: &str| {
         let known = known.to_lowercase();
         !known.is_empty() && globs.iter().any(|glob| matches(glob, &known))

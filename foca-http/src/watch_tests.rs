@@ -221,9 +221,10 @@ async fn disturb(cluster: &mut Cluster, nodes: &mut [Option<Handle>; 4], random:
             _ => return,
         }
     }
-    *slot = match random.pick(&[true, true, false]) {
-        true => Some(cluster.start(2 + index, &tags).await),
-        false => None,
+    *slot = if random.pick(&[true, true, false]) {
+        Some(cluster.start(2 + index, &tags).await)
+    } else {
+        None
     };
 }
 

@@ -88,9 +88,10 @@ impl<I: Identity> Flush<I> {
     ) {
         self.deadline = Some(deadline);
         replica.local_items.retain(|key, seen| {
-            let periods = match is_event(*key) {
-                true => EVENT_SETTLE_PERIODS,
-                false => VALUE_SETTLE_PERIODS,
+            let periods = if is_event(*key) {
+                EVENT_SETTLE_PERIODS
+            } else {
+                VALUE_SETTLE_PERIODS
             };
             seen.is_none_or(|seen| now < seen + period.saturating_mul(periods))
         });
@@ -118,9 +119,10 @@ impl<I: Identity> Flush<I> {
             peers: lagging.count(),
         };
         let is_incomplete = error.peers > 0 || error.events > 0 && flush.is_stranded(foca);
-        match flush.is_started() && is_incomplete {
-            true => Err(error),
-            false => Ok(()),
+        if flush.is_started() && is_incomplete {
+            Err(error)
+        } else {
+            Ok(())
         }
     }
 
@@ -165,9 +167,10 @@ impl<I: Identity> Flush<I> {
         }
 
         // After a pass, leave time for its acknowledgements to arrive.
-        let pause = match self.queue.is_empty() {
-            true => BATCH_INTERVAL.max(foca.config().probe_rtt / RETRIES_PER_RTT),
-            false => BATCH_INTERVAL,
+        let pause = if self.queue.is_empty() {
+            BATCH_INTERVAL.max(foca.config().probe_rtt / RETRIES_PER_RTT)
+        } else {
+            BATCH_INTERVAL
         };
         self.due = deadline.min(now + pause);
     }

@@ -187,10 +187,12 @@ impl<I: Clone + PartialEq> Outbox<I> {
         {
             // Responses go last, so that they are dropped first when the byte limit is reached.
             let has_response = last.messages.back().is_some_and(|last| last.is_response());
-            return match has_response && !message.is_response() {
-                true => last.messages.push_front(message),
-                false => last.messages.push_back(message),
-            };
+            if has_response && !message.is_response() {
+                last.messages.push_front(message);
+            } else {
+                last.messages.push_back(message);
+            }
+            return;
         }
         self.queue.push_back(Batch {
             to: to.clone(),

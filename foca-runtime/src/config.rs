@@ -486,9 +486,10 @@ pub(crate) fn stall_threshold(config: &Config) -> Duration {
 
 /// Returns how much longer the runtime's own checks wait for a paused process.
 pub(crate) fn tolerated_pause(config: &Config) -> Duration {
-    match config.runtime_tolerates_pauses {
-        true => config.pause_tolerance,
-        false => Duration::ZERO,
+    if config.runtime_tolerates_pauses {
+        config.pause_tolerance
+    } else {
+        Duration::ZERO
     }
 }
 

@@ -111,9 +111,12 @@ impl<T> Watch<T> {
 
     /// Is ready if `condition` holds, and registers for the next change otherwise.
     pub(crate) fn poll_until(&self, cx: &mut Context<'_>, condition: fn(&T) -> bool) -> Poll<()> {
-        self.poll(cx, |value| match condition(value) {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
+        self.poll(cx, |value| {
+            if condition(value) {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
+            }
         })
     }
 

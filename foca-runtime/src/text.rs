@@ -32,9 +32,10 @@ pub fn sanitize_lines(text: &str) -> String {
 #[must_use]
 pub fn replace_controls<'a>(text: &'a str, keep: &[char]) -> Cow<'a, str> {
     let is_replaced = |char: char| char.is_control() && !keep.contains(&char);
-    match text.contains(is_replaced) {
-        true => text.replace(is_replaced, "\u{fffd}").into(),
-        false => text.into(),
+    if text.contains(is_replaced) {
+        text.replace(is_replaced, "\u{fffd}").into()
+    } else {
+        text.into()
     }
 }
 
@@ -65,9 +66,10 @@ fn replace_invisible(text: &str) -> String {
             let is_joiner = matches!(char, '\u{200c}' | '\u{200d}' | '\u{fe0e}' | '\u{fe0f}');
             let is_spelling =
                 is_joiner && !previous.is_ascii() && previous != REPLACEMENT_CHARACTER;
-            previous = match is_invisible(char) && !is_spelling {
-                true => REPLACEMENT_CHARACTER,
-                false => char,
+            previous = if is_invisible(char) && !is_spelling {
+                REPLACEMENT_CHARACTER
+            } else {
+                char
             };
             previous
         })

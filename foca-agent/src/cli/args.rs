@@ -329,9 +329,10 @@ pub(crate) struct AgentOptions {
 impl AgentOptions {
     /// Returns the protocol configuration of the profile, with the tuning options applied.
     pub(crate) fn protocol(&self) -> Config {
-        match is_fast(&self.settings) {
-            true => self.tuning.apply(&Config::fast()),
-            false => self.tuning.apply(&self.run.profile.config()),
+        if is_fast(&self.settings) {
+            self.tuning.apply(&Config::fast())
+        } else {
+            self.tuning.apply(&self.run.profile.config())
         }
     }
 

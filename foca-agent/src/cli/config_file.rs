@@ -179,9 +179,10 @@ impl<'a> Parser<'a> {
                 return Err(diagnostic(self.unknown_key(&name, value)));
             };
             if let Some(earlier) = seen.insert(option.get_id(), name.clone()) {
-                return Err(diagnostic(match earlier == name {
-                    true => format!("duplicate key {name}"),
-                    false => format!("{name} and {earlier} are the same option: remove one"),
+                return Err(diagnostic(if earlier == name {
+                    format!("duplicate key {name}")
+                } else {
+                    format!("{name} and {earlier} are the same option: remove one")
                 }));
             }
             let mut values = self.values(&name, option, key, value)?;

@@ -103,18 +103,20 @@ impl Settings {
             };
             let values: Vec<String> = values.iter().map(written).collect();
             let values = values.join(", ");
-            match is_list {
-                true => lines += &format!("{key} = [{values}]\n"),
-                false => lines += &format!("{key} = {values}\n"),
+            if *is_list {
+                lines += &format!("{key} = [{values}]\n");
+            } else {
+                lines += &format!("{key} = {values}\n");
             }
         }
         let tags = tags
             .iter()
             .map(|(key, tag)| (key.clone(), tag.as_str().into()));
         let tags: Map<String, Value> = tags.collect();
-        match tags.is_empty() {
-            true => lines,
-            false => lines + &format!("{TAG} = {}\n", inline_table(&tags)),
+        if tags.is_empty() {
+            lines
+        } else {
+            lines + &format!("{TAG} = {}\n", inline_table(&tags))
         }
     }
 }

@@ -113,9 +113,12 @@ impl Agent {
         check_length(body, BODY_BYTES_MAX)?;
         let mut stream = control::connect(&self.path, head_timeout).map_err(io_failure)?;
         write!(stream, "{head}{body}").map_err(io_failure)?;
-        let io_failure = |error| match request.starts_with("POST ") {
-            true => incomplete(request, error),
-            false => io_failure(error),
+        let io_failure = |error| {
+            if request.starts_with("POST ") {
+                incomplete(request, error)
+            } else {
+                io_failure(error)
+            }
         };
         let mut reader = BufReader::new(TimeoutReader {
             stream,
@@ -227,9 +230,10 @@ fn explain_timeout(error: io::Error, timeout: Duration) -> io::Error {
 
 /// Reports that `request` was sent, but its response did not arrive in full.
 pub(crate) fn incomplete(request: &str, error: io::Error) -> Failure {
-    let hint = match request.starts_with("POST ") {
-        true => "; the command may have taken effect, or may still do so",
-        false => "",
+    let hint = if request.starts_with("POST ") {
+        "; the command may have taken effect, or may still do so"
+    } else {
+        ""
     };
     Failure::NoAgent(format!("incomplete response from the agent: {error}{hint}"))
 }

@@ -110,9 +110,10 @@ impl<'a> Query<'a> {
             }
         }
         // Every query has at least one target, so an empty stream was cut short.
-        match received > 0 && received == outcome.total {
-            true => Ok(outcome),
-            false => Err(stopped(io::ErrorKind::UnexpectedEof.into())),
+        if received > 0 && received == outcome.total {
+            Ok(outcome)
+        } else {
+            Err(stopped(io::ErrorKind::UnexpectedEof.into()))
         }
     }
 }
@@ -148,9 +149,10 @@ impl QueryOutcome {
                 format!("{count} of {total} members {what}: {names}")
             })
             .collect();
-        match problems.is_empty() {
-            true => Ok(()),
-            false => Err(Failure::Running(problems.join("; "))),
+        if problems.is_empty() {
+            Ok(())
+        } else {
+            Err(Failure::Running(problems.join("; ")))
         }
     }
 }

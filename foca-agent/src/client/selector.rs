@@ -20,12 +20,11 @@ impl<'a> Selector<'a> {
     /// Splits arguments into tag filters and member names. An argument with `~` can be either: it
     /// counts as a name if `agent` lists a member of that name.
     pub(crate) fn parse(args: &'a [String], agent: &Agent) -> Result<Self, Failure> {
-        let members = match args
-            .iter()
-            .any(|arg| arg.contains('~') && !arg.contains('='))
-        {
-            true => agent.all_members()?,
-            false => Vec::new(),
+        let is_ambiguous = |arg: &String| arg.contains('~') && !arg.contains('=');
+        let members = if args.iter().any(is_ambiguous) {
+            agent.all_members()?
+        } else {
+            Vec::new()
         };
         let is_name = |arg: &str| members.iter().any(|member| member.name == arg);
         let is_filter = |arg: &&str| arg.contains('=') || arg.contains('~') && !is_name(arg);

@@ -10,9 +10,10 @@ use crate::util::stdout::put;
 pub(crate) fn completions(mut command: Command, shell: Shell) -> Result<(), Failure> {
     let name = command.get_name().to_owned();
     // The bash generator completes nothing after a subcommand if the program's name has a hyphen.
-    let placeholder = match shell == Shell::Bash {
-        true => name.replace('-', "_"),
-        false => name.clone(),
+    let placeholder = if shell == Shell::Bash {
+        name.replace('-', "_")
+    } else {
+        name.clone()
     };
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut command, &placeholder, &mut script);

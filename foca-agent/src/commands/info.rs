@@ -17,16 +17,18 @@ pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     if let Some(word) = &options.member {
         let diagnosis = diagnose(&agent, word)?;
-        return match options.client.json {
+        return if options.client.json {
             // Serializing numbers and strings cannot fail.
-            true => print_json(&(serde_json::to_string(&diagnosis).unwrap_or_default() + "\n")),
-            false => print_text(&diagnosis.describe(now())),
+            print_json(&(serde_json::to_string(&diagnosis).unwrap_or_default() + "\n"))
+        } else {
+            print_text(&diagnosis.describe(now()))
         };
     }
     let text = agent.request_text("GET /v1/info", "")?;
-    match options.client.json {
-        true => print_json(&text),
-        false => print_text(&describe(&parse(&text)?, now())),
+    if options.client.json {
+        print_json(&text)
+    } else {
+        print_text(&describe(&parse(&text)?, now()))
     }
 }
 

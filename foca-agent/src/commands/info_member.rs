@@ -90,9 +90,10 @@ pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> 
 fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> {
     members.retain(|member| is_name_of(word, &member.name, &member.addr));
     let addrs: Vec<&str> = members.iter().map(|member| &*member.addr).collect();
-    let message = match addrs.is_empty() {
-        true => unknown_name(word),
-        false => format!("several members are called {word}: {}", addrs.join(", ")),
+    let message = if addrs.is_empty() {
+        unknown_name(word)
+    } else {
+        format!("several members are called {word}: {}", addrs.join(", "))
     };
     match (members.pop(), &members[..]) {
         (Some(member), []) => Ok(member),
@@ -155,9 +156,10 @@ impl Diagnosis {
         });
         let problems: Vec<String> = problems.collect();
         let uptime = now - self.agent_started;
-        let when = match uptime < HOUR as f64 {
-            true => format!("since this agent started, {} ago", age(uptime)),
-            false => "last hour".to_owned(),
+        let when = if uptime < HOUR as f64 {
+            format!("since this agent started, {} ago", age(uptime))
+        } else {
+            "last hour".to_owned()
         };
         // Report "no problems" only for an alive member, because a failure may predate the history.
         if !problems.is_empty() {

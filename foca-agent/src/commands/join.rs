@@ -19,21 +19,21 @@ pub(crate) fn join(options: &JoinOptions) -> Result<(), Failure> {
     let body = json!({"seeds": options.seeds}).to_string();
     let text = agent.request_text("POST /v1/join", &body)?;
     let JoinResponse { seeds } = parse(&text)?;
-    match options.client.json {
-        true => print_json(&text)?,
-        false => print_text(&String::from_iter(seeds.iter().map(describe)))?,
+    if options.client.json {
+        print_json(&text)?;
+    } else {
+        print_text(&String::from_iter(seeds.iter().map(describe)))?;
     }
-    match seeds.iter().any(|seed| seed.status == JoinStatus::Joined) {
-        true => Ok(()),
-        false if seeds.iter().all(|seed| seed.status == JoinStatus::Local) => {
-            Err(Failure::Running(
-                "an agent cannot join itself; pass the address of another member".to_owned(),
-            ))
-        }
-        false => Err(Failure::Running(
-            "no seed responded; the agent keeps retrying".to_owned(),
-        )),
+
+    if seeds.iter().any(|seed| seed.status == JoinStatus::Joined) {
+        return Ok(());
     }
+    let message = if seeds.iter().all(|seed| seed.status == JoinStatus::Local) {
+        "an agent cannot join itself; pass the address of another member"
+    } else {
+        "no seed responded; the agent keeps retrying"
+    };
+    Err(Failure::Running(message.to_owned()))
 }
 
 fn describe(report: &SeedReport) -> String {

@@ -227,9 +227,10 @@ async fn probe_key(
     };
     let mut errors = Vec::new();
     for transport in order {
-        let outcome = match *transport == Transports::Tcp {
-            true => probe_over_tcp(target, new_envelope).await,
-            false => probe_over_udp(target, new_envelope).await,
+        let outcome = if *transport == Transports::Tcp {
+            probe_over_tcp(target, new_envelope).await
+        } else {
+            probe_over_udp(target, new_envelope).await
         };
         match outcome {
             Ok(Some(sealed_with)) => return Ok(Some(sealed_with)),
@@ -238,9 +239,10 @@ async fn probe_key(
         }
     }
     // If any transport was silent, a member may be listening there.
-    match errors.len() == order.len() {
-        true => Err(errors.swap_remove(0)),
-        false => Ok(None),
+    if errors.len() == order.len() {
+        Err(errors.swap_remove(0))
+    } else {
+        Ok(None)
     }
 }
 
@@ -405,13 +407,13 @@ impl fmt::Display for KeyReport {
             ([], Some(error)) => write!(f, "{error}"),
             ([], None) => {
                 f.write_str("no answer: another secret, another --cluster or --transport, ")?;
-                f.write_str(match self.tried_tcp {
-                    false => "or out of reach",
-                    true if cfg!(unix) => {
-                        "out of reach, or behind NAT or a proxy, where `foca-agent keys` without \
-                         addresses works on a member's host"
-                    }
-                    true => "out of reach, or behind NAT or a proxy",
+                f.write_str(if !self.tried_tcp {
+                    "or out of reach"
+                } else if cfg!(unix) {
+                    "out of reach, or behind NAT or a proxy, where `foca-agent keys` without \
+                     addresses works on a member's host"
+                } else {
+                    "out of reach, or behind NAT or a proxy"
                 })
             }
             (accepts, _) => {

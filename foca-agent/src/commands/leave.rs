@@ -35,16 +35,18 @@ pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
         // Back off, because on macOS a full backlog looks like a closed socket.
         sleep(POLL_INTERVAL.max(start.elapsed() / 8));
     }
-    match options.json {
-        true => print_json(&text)?,
-        false => print_text(&format!(
+    if options.json {
+        print_json(&text)?;
+    } else {
+        print_text(&format!(
             "left the cluster, and notified {notified} of {peers} peers\n"
-        ))?,
+        ))?;
     }
-    match notified == 0 && peers > 0 {
-        true => Err(Failure::Running(
+    if notified == 0 && peers > 0 {
+        Err(Failure::Running(
             "no leave notice was sent, so peers will report the agent as down".to_owned(),
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }

@@ -47,10 +47,12 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
             return Ok(());
         }
         let name = entry.name.as_deref().unwrap_or_default();
-        let line = match options.client.json {
-            true => format!("{data}\n"),
-            false if is_copy(name, &payload(entry)) => return Ok(()),
-            false => format!("{}\n", describe(entry)),
+        let line = if options.client.json {
+            format!("{data}\n")
+        } else if is_copy(name, &payload(entry)) {
+            return Ok(());
+        } else {
+            format!("{}\n", describe(entry))
         };
         if options.follow {
             return print(&line);

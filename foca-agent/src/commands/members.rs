@@ -40,13 +40,14 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     let text = agent.request_text(&selector.route("/v1/members", states), "")?;
     let mut list: MemberList = parse(&text)?;
     if let Some(word) = selector.first_unknown_name(&list.members) {
-        return Err(Failure::WhichMember(match includes_left {
-            _ if !selector.filters.is_empty() => {
-                format!("{} and has such tags", unknown_name(word))
-            }
-            true => unknown_name(word),
-            false => unknown_current_member(word),
-        }));
+        let message = if !selector.filters.is_empty() {
+            format!("{} and has such tags", unknown_name(word))
+        } else if includes_left {
+            unknown_name(word)
+        } else {
+            unknown_current_member(word)
+        };
+        return Err(Failure::WhichMember(message));
     }
     let is_unmatched = list.members.is_empty() && !selector.filters.is_empty();
     let is_selected = |name: &str, addr: &str, state: &str| {
@@ -56,10 +57,12 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     };
     list.members
         .retain(|member| is_selected(&member.name, &member.addr, &member.state));
-    match options.client.json {
-        true if selector.names.is_empty() && options.state.is_empty() => print_json(&text)?,
-        true => print_json(&format!("{}\n", filter_json(&text, is_selected)?))?,
-        false => print_text(&table(&list.members, now(), stdout().is_terminal()))?,
+    if !options.client.json {
+        print_text(&table(&list.members, now(), stdout().is_terminal()))?;
+    } else if selector.names.is_empty() && options.state.is_empty() {
+        print_json(&text)?;
+    } else {
+        print_json(&format!("{}\n", filter_json(&text, is_selected)?))?;
     }
     if !is_unmatched {
         return Ok(());

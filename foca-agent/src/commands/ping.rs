@@ -18,9 +18,10 @@ pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let own = agent.info()?;
     let query = Query::internal(STATUS, &options.selectors, STATUS_TIMEOUT);
-    let print = |line: &str, response: &Response| match options.client.json {
-        true => print_json(&format!("{line}\n")),
-        false => {
+    let print = |line: &str, response: &Response| {
+        if options.client.json {
+            print_json(&format!("{line}\n"))
+        } else {
             let summary = describe(response, &own);
             print_text(&format!("{}: {summary}\n", response.member.label()))
         }
@@ -43,9 +44,10 @@ fn describe(response: &Response, own: &Info) -> String {
     let Ok(status) = serde_json::from_str::<Status>(text) else {
         return format!("{time:.1} ms, invalid response");
     };
-    let view = match status.view == own.view {
-        true => "same view".to_owned(),
-        false => format!("other view: {}", members(status.members)),
+    let view = if status.view == own.view {
+        "same view".to_owned()
+    } else {
+        format!("other view: {}", members(status.members))
     };
     let mut differences = String::new();
     if let Some((theirs, ours)) = status.tuning.as_ref().zip(own.tuning.as_ref()) {

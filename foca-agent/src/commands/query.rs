@@ -25,9 +25,10 @@ pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
             print_text(&format!("{}  {}\n", member.label(), member.addr))
         });
     }
-    let print = |line: &str, response: &Response| match options.client.json {
-        true => print_json(&format!("{line}\n")),
-        false => {
+    let print = |line: &str, response: &Response| {
+        if options.client.json {
+            print_json(&format!("{line}\n"))
+        } else {
             // On stderr, so that scripts read only the handler's stdout.
             for line in response.stderr.iter().flat_map(|text| text.lines()) {
                 note(format_args!(

@@ -46,9 +46,10 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
             Err(failure) => return Err(failure),
         };
         if time_left(options, start).is_zero() {
-            return Err(match has_responded {
-                true => Failure::TimeOver(missing),
-                false => Failure::NoAgent(missing),
+            return Err(if has_responded {
+                Failure::TimeOver(missing)
+            } else {
+                Failure::NoAgent(missing)
             });
         }
         sleep(POLL_INTERVAL);

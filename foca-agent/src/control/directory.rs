@@ -27,9 +27,12 @@ impl Directory {
     /// Returns the directories in which an agent tries to create its control socket, in order of
     /// preference.
     pub(crate) fn for_agent() -> Vec<Self> {
-        let preferred = Self::from_systemd().or_else(|| match geteuid().is_root() {
-            true => Some(Self::trusted(SYSTEM_DIRECTORY)),
-            false => Self::from_login_manager(),
+        let preferred = Self::from_systemd().or_else(|| {
+            if geteuid().is_root() {
+                Some(Self::trusted(SYSTEM_DIRECTORY))
+            } else {
+                Self::from_login_manager()
+            }
         });
         preferred.into_iter().chain(Self::temporary()).collect()
     }

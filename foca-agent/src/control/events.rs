@@ -203,10 +203,11 @@ fn forget_matching(
 }
 
 fn broadcast(handle: &Handle, event: &NamedEvent) -> Result<(), Problem> {
-    handle
-        .send_event(event)
-        .map_err(|error| match error == EventError::TooLong {
-            true => too_long(error.to_string()),
-            false => unavailable("busy", error.to_string()),
-        })
+    handle.send_event(event).map_err(|error| {
+        if error == EventError::TooLong {
+            too_long(error.to_string())
+        } else {
+            unavailable("busy", error.to_string())
+        }
+    })
 }

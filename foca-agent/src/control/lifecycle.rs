@@ -19,13 +19,14 @@ pub(crate) async fn post_reload(requests: &Requests) -> Result<Response<Body>, P
             format!("the reload has not finished after {RELOAD_TIMEOUT:?}: reading a file blocks");
         return Err(unavailable("busy", message));
     };
-    match report.errors.is_empty() {
-        true => Ok(json(&report)),
-        false => Err(Problem::new(
+    if report.errors.is_empty() {
+        Ok(json(&report))
+    } else {
+        Err(Problem::new(
             StatusCode::UNPROCESSABLE_ENTITY,
             "bad_config",
             report.errors.join("; "),
-        )),
+        ))
     }
 }
 

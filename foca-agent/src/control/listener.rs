@@ -53,9 +53,10 @@ impl foca_http::Listener for Listener {
             if let Ok(accepted) = timeout(CHECK_INTERVAL, state.listener.accept()).await {
                 return accepted.map(|(stream, _)| stream);
             }
-            match state.socket.is_linked() {
-                true => state.fault = None,
-                false => state.restore().await,
+            if state.socket.is_linked() {
+                state.fault = None;
+            } else {
+                state.restore().await;
             }
         }
     }

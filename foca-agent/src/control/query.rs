@@ -84,9 +84,10 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
             in_flight: JoinSet::new(),
         };
         // `ping` and `info` must work while slow queries hold every stream slot.
-        match is_status {
-            true => Body::finite(responses),
-            false => Body::stream(responses),
+        if is_status {
+            Body::finite(responses)
+        } else {
+            Body::stream(responses)
         }
     };
     let mut response = Response::new(body);
@@ -284,9 +285,10 @@ impl Outcome {
     /// Describes why a member did not respond. `state` is its state when it was selected.
     fn from_error(cause: &QueryError, job: &Job, state: State) -> Self {
         // Operators repeat a job that they believe did not run. Internal queries have no effects.
-        let hint = match state.is_active() && is_user_name(&job.name) {
-            true => "; the query may have run",
-            false => "",
+        let hint = if state.is_active() && is_user_name(&job.name) {
+            "; the query may have run"
+        } else {
+            ""
         };
         let (error, message) = match cause {
             QueryError::NoAnswer => ("no_answer", format!("no answer in {:?}", job.time_limit)),

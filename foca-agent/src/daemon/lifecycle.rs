@@ -197,9 +197,10 @@ mod tests {
                 leave_handlers: Tasks::default(),
                 tasks: Tasks::default(),
             };
-            let tasks = match is_leave_handler {
-                true => &mut services.leave_handlers,
-                false => &mut services.tasks,
+            let tasks = if is_leave_handler {
+                &mut services.leave_handlers
+            } else {
+                &mut services.tasks
             };
             tasks.spawn(async {});
             tasks.spawn(async { panic!("on purpose") });

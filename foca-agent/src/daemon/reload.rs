@@ -71,9 +71,10 @@ impl Reloader {
                 report: Mutex::default(),
             };
             self.notifier.reloading(&self.context.handle);
-            match clients.is_empty() {
-                true => self.reload_valid_files(&log).await,
-                false => self.reload_all_or_nothing(&log).await,
+            if clients.is_empty() {
+                self.reload_valid_files(&log).await;
+            } else {
+                self.reload_all_or_nothing(&log).await;
             }
             let errors = lock(&log.report).errors.join("; ");
             let fault = || raise("reload", format!("the last reload failed, {errors}"));
@@ -111,9 +112,10 @@ impl Reloader {
         if !log.has_failed() {
             read_tags(&self.context, &self.options, log).await;
         }
-        match log.has_failed() {
-            true => self.options = previous,
-            false => apply_secret(self.rotation.as_mut(), secret, log),
+        if log.has_failed() {
+            self.options = previous;
+        } else {
+            apply_secret(self.rotation.as_mut(), secret, log);
         }
     }
 

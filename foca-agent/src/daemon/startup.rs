@@ -101,9 +101,10 @@ fn default_name() -> Option<String> {
     if has_variable(&name) {
         warn!("{DEFAULT_NAME_VAR} {name:?} is taken literally: in a systemd unit, write %H");
     }
-    match env::var(UNIT_HOST_VAR).is_ok_and(|host| host == name) {
-        true => Some(fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or(name)),
-        false => Some(name),
+    if env::var(UNIT_HOST_VAR).is_ok_and(|host| host == name) {
+        Some(fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or(name))
+    } else {
+        Some(name)
     }
 }
 

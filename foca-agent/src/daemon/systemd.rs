@@ -132,9 +132,10 @@ impl Notifier {
         let mut updates = handle.watch();
         while let Some(update) = updates.next().await {
             let readiness = handle.readiness();
-            let text = match readiness.is_ready() {
-                true => status(&update.view),
-                false => readiness.to_string(),
+            let text = if readiness.is_ready() {
+                status(&update.view)
+            } else {
+                readiness.to_string()
             };
             self.send(&format!("STATUS={text}"));
             sleep(STATUS_INTERVAL).await;

@@ -64,9 +64,10 @@ pub(crate) async fn run(runner: &Runner) {
         let view = runner.handle.view();
         has_warned = has_warned || runner.handler.warn_about_filters(&view);
         let list = member_list(&view, runner.handler.filters.clone());
-        failures = match runner.run(&[("FOCA_EVENT", MEMBERS)], list).await {
-            true => 0,
-            false => failures + 1,
+        failures = if runner.run(&[("FOCA_EVENT", MEMBERS)], list).await {
+            0
+        } else {
+            failures + 1
         };
         _fault = (failures > 0).then(|| {
             let handler = &runner.handler;

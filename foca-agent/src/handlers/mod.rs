@@ -47,9 +47,10 @@ impl Handlers {
         let is_unauthenticated = !context.has_secret && options.plaintext.is_none();
         let spawn = |handler: &Handler| {
             let handler = handler.clone();
-            let handler = match is_unauthenticated {
-                true => handler.restrict_to_member_events(),
-                false => handler,
+            let handler = if is_unauthenticated {
+                handler.restrict_to_member_events()
+            } else {
+                handler
             };
             let runner = Arc::new(Runner::new(handler, handle, socket));
             let (queue, events) = mpsc::channel(QUEUE_CAPACITY);

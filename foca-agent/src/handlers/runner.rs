@@ -183,9 +183,10 @@ fn stderr_suffix(stderr: &[u8]) -> String {
         .map(str::trim)
         .filter(|line| !line.is_empty())
         .collect();
-    match lines.is_empty() {
-        true => String::new(),
-        false => sanitize(&format!(": {}", lines.join(" / ")).replace('\t', " ")),
+    if lines.is_empty() {
+        String::new()
+    } else {
+        sanitize(&format!(": {}", lines.join(" / ")).replace('\t', " "))
     }
 }
 

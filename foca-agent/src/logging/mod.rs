@@ -89,9 +89,10 @@ fn install(format: LogFormat, default: LevelFilter) {
         LogFormat::Text if is_journal() => lines.without_time().with_ansi(false).boxed(),
         LogFormat::Text => {
             // Terminals are too narrow for the date. Both formats are in UTC.
-            let time: fn(&mut Writer<'_>) -> FmtResult = match is_terminal {
-                true => |line| line.write_str(&time_of_day(now() as u64)),
-                false => |line| time::SystemTime.format_time(line),
+            let time: fn(&mut Writer<'_>) -> FmtResult = if is_terminal {
+                |line| line.write_str(&time_of_day(now() as u64))
+            } else {
+                |line| time::SystemTime.format_time(line)
             };
             let colour = is_terminal && wants_colour() && enable_escape_codes();
             lines.with_timer(time).with_ansi(colour).boxed()

@@ -57,10 +57,11 @@ impl LocalTags {
         self.change(|layers| {
             for (key, value) in tags {
                 let configured = layers.configured.get(&key).map_or("", String::as_str);
-                match value == configured {
-                    true => layers.overrides.remove(&key),
-                    false => layers.overrides.insert(key, value),
-                };
+                if value == configured {
+                    layers.overrides.remove(&key);
+                } else {
+                    layers.overrides.insert(key, value);
+                }
             }
         })
     }
@@ -81,10 +82,11 @@ impl Layers {
     pub(crate) fn merged(&self) -> Tags {
         let mut tags = self.configured.clone();
         for (key, value) in &self.overrides {
-            match value.is_empty() {
-                true => tags.remove(key),
-                false => tags.insert(key.clone(), value.clone()),
-            };
+            if value.is_empty() {
+                tags.remove(key);
+            } else {
+                tags.insert(key.clone(), value.clone());
+            }
         }
         tags
     }

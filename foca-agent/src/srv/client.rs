@@ -181,9 +181,10 @@ impl<'a> Query<'a> {
         read_exact(&mut stream, &mut len, deadline)?;
         let mut response = vec![0; u16::from_be_bytes(len).into()];
         read_exact(&mut stream, &mut response, deadline)?;
-        match self.matches(&response) {
-            true => Ok(response),
-            false => Err(io::Error::other("the response is for another query")),
+        if self.matches(&response) {
+            Ok(response)
+        } else {
+            Err(io::Error::other("the response is for another query"))
         }
     }
 

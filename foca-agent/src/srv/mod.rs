@@ -111,9 +111,10 @@ fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<Socke
     pending.retain(|index| records[*index].ips.is_empty());
     let results = look_up(&records, &pending)?;
     let deadline = Instant::now() + TARGETS_TIME_MAX;
-    let mut wait = match pending.len() < records.len() {
-        true => SLOW_TARGET_WAIT,
-        false => TARGETS_TIME_MAX,
+    let mut wait = if pending.len() < records.len() {
+        SLOW_TARGET_WAIT
+    } else {
+        TARGETS_TIME_MAX
     };
     while let Ok((index, found)) = results.recv_timeout(wait.min(deadline - Instant::now())) {
         pending.remove(&index);

@@ -48,9 +48,10 @@ mod tests {
 
         fn flush(&mut self) -> io::Result<()> {
             self.is_full = !self.is_full;
-            match self.is_full {
-                true => Err(ErrorKind::WouldBlock.into()),
-                false => Ok(()),
+            if self.is_full {
+                Err(ErrorKind::WouldBlock.into())
+            } else {
+                Ok(())
             }
         }
     }

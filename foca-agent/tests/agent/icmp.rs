@@ -182,9 +182,10 @@ fn member_firewalled_from_some_peers_stays_up() {
 
 /// Returns the loopback address of each family that the kernel supports.
 fn loopback_ips() -> Vec<&'static str> {
-    match has_tool("IPv6", &["grep", "-q", "lo$", "/proc/net/if_inet6"]) {
-        true => vec!["127.0.0.1", "[::1]"],
-        false => vec!["127.0.0.1"],
+    if has_tool("IPv6", &["grep", "-q", "lo$", "/proc/net/if_inet6"]) {
+        vec!["127.0.0.1", "[::1]"]
+    } else {
+        vec!["127.0.0.1"]
     }
 }
 

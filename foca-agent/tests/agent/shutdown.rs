@@ -265,9 +265,10 @@ fn closed_terminal_stops_the_agent() {
         other.addr
     );
     // `script` runs the agent in a new pseudo-terminal.
-    let arguments = match cfg!(target_os = "linux") {
-        true => vec!["-qec", &line, "/dev/null"],
-        false => vec!["-q", "/dev/null", "/bin/sh", "-c", &line],
+    let arguments = if cfg!(target_os = "linux") {
+        vec!["-qec", &line, "/dev/null"]
+    } else {
+        vec!["-q", "/dev/null", "/bin/sh", "-c", &line]
     };
     let terminal = launcher("script")
         .args(arguments)

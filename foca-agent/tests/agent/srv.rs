@@ -58,10 +58,12 @@ fn serve_udp(ip: &str, handle_srv: impl Fn(&Packet<'_>) -> Vec<Vec<u8>> + Send +
         let mut buffer = [0; 512];
         while let Ok((len, client)) = socket.recv_from(&mut buffer) {
             let query = Packet::parse(&buffer[..len]).expect("a valid query");
-            let responses = match query.questions[0].qtype == TYPE::SRV.into() {
-                true => handle_srv(&query),
-                false if query.questions[0].qname.to_string() == "slow.test" => Vec::new(),
-                false => vec![encode(&respond(&query, &[]))],
+            let responses = if query.questions[0].qtype == TYPE::SRV.into() {
+                handle_srv(&query)
+            } else if query.questions[0].qname.to_string() == "slow.test" {
+                Vec::new()
+            } else {
+                vec![encode(&respond(&query, &[]))]
             };
             for response in responses {
                 socket.send_to(&response, client).expect("a local client");

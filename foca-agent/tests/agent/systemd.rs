@@ -307,9 +307,10 @@ fn unit_reloads_its_own_agent_with_any_control_setting() {
         let mut run = command(&["run", "--config", config.to_str().expect("UTF-8")]);
         run.env("RUNTIME_DIRECTORY", &runtime).current_dir(&runtime);
         // Only systemd sets this. Containers that share the directory must not link their PID 1.
-        match control == container {
-            true => run.env_remove("INVOCATION_ID"),
-            false => run.env("INVOCATION_ID", "1"),
+        if control == container {
+            run.env_remove("INVOCATION_ID")
+        } else {
+            run.env("INVOCATION_ID", "1")
         };
         Agent::spawn(run, directory.join("members"))
     });

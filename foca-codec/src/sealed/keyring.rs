@@ -94,9 +94,10 @@ impl Keyring {
                 usage: Usage::default(),
             });
         }
-        match entries.is_empty() {
-            true => Err(KeysError::None),
-            false => Ok(Self(entries)),
+        if entries.is_empty() {
+            Err(KeysError::None)
+        } else {
+            Ok(Self(entries))
         }
     }
 

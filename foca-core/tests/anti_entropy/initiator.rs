@@ -189,15 +189,16 @@ fn mismatched_digests_are_followed_up() {
             let list_max = if max > 12 { 48 } else { 12 };
             let expected = spans[..max].iter().map(|span| {
                 let known: Vec<_> = view.within(*span).collect();
-                match known.len() > list_max {
-                    true => Entry::Split(*span),
-                    false => Entry::Members(
+                if known.len() > list_max {
+                    Entry::Split(*span)
+                } else {
+                    Entry::Members(
                         *span,
                         known
                             .iter()
                             .map(|entry| alive(entry.member.id, 0))
                             .collect(),
-                    ),
+                    )
                 }
             });
             let mut expected: Vec<_> = expected.collect();
@@ -743,9 +744,10 @@ fn pending_ranges_are_limited() {
                 .map(|entry| empty_response(&view, entry))
                 .collect(),
         };
-        match limited {
-            false => provoked += 255,
-            true => requested += responses.len(),
+        if limited {
+            requested += responses.len();
+        } else {
+            provoked += 255;
         }
         assert!(
             requested <= 2_000 && provoked <= 10_000,

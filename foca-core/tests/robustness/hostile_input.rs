@@ -124,14 +124,15 @@ fn record() -> BoxedStrategy<Record<Id>> {
 /// Generates the encoded body of a `Compare` or a `Differences`.
 fn anti_entropy_body(is_request: bool) -> BoxedStrategy<Vec<u8>> {
     let members = (span(), prop::collection::vec(record(), 0..12));
-    let entry = match is_request {
-        true => prop_oneof![
+    let entry = if is_request {
+        prop_oneof![
             any::<u64>().prop_map(Entry::All),
             span().prop_map(Entry::Split),
             members.prop_map(|(span, records)| Entry::Members(span, records)),
         ]
-        .boxed(),
-        false => prop_oneof![
+        .boxed()
+    } else {
+        prop_oneof![
             Just(Entry::Equal),
             (span(), prop::collection::vec(any::<u32>(), 1..20)).prop_map(|(span, mut sums)| {
                 let positions = u64::from(span.1 - span.0) + 1;
@@ -140,7 +141,7 @@ fn anti_entropy_body(is_request: bool) -> BoxedStrategy<Vec<u8>> {
             }),
             members.prop_map(|(span, records)| Entry::Members(span, records)),
         ]
-        .boxed(),
+        .boxed()
     };
     let applied = (!is_request).then_some(7);
     (0..5_u8, prop::collection::vec(entry, 0..10))

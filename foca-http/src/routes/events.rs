@@ -83,9 +83,10 @@ pub(crate) fn events(
         lost,
         heartbeats: None,
     };
-    let body = match follows {
-        true => Body::stream(stream),
-        false => Body::finite(stream),
+    let body = if follows {
+        Body::stream(stream)
+    } else {
+        Body::finite(stream)
     };
     let mut response = build_response(EVENT_STREAM, body);
     // By default nginx buffers a proxied response, which would delay events.

@@ -100,9 +100,10 @@ impl Connection {
 
     /// Returns how long a write may block before the connection is closed.
     pub(super) fn write_timeout(&self) -> Duration {
-        match self.is_stream() {
-            true => self.limits.stream_pause_max,
-            false => self.limits.answer_pause_max,
+        if self.is_stream() {
+            self.limits.stream_pause_max
+        } else {
+            self.limits.answer_pause_max
         }
     }
 

@@ -141,9 +141,10 @@ impl AntiEntropy {
         if take(&mut self.has_new_value) && has_changed {
             self.idle_rounds = 0;
         }
-        let delay = match missing > 0 {
-            true => backoff(foca.config().probe_period / 4, self.idle_rounds),
-            false => interval,
+        let delay = if missing > 0 {
+            backoff(foca.config().probe_period / 4, self.idle_rounds)
+        } else {
+            interval
         };
         self.idle_rounds += 1;
         self.due = now + random.around(delay.min(interval));

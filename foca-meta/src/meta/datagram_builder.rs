@@ -66,9 +66,10 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
                 break;
             }
         }
-        match writer.len() > header {
-            true => writer.len(),
-            false => 0,
+        if writer.len() > header {
+            writer.len()
+        } else {
+            0
         }
     }
 

@@ -241,9 +241,10 @@ impl<I: Identity> ResponseCache<I> {
             !caller.entries.is_empty()
         });
 
-        self.sweep_at = match self.callers.is_empty() {
-            true => Instant::MAX,
-            false => now + SWEEP_INTERVAL,
+        self.sweep_at = if self.callers.is_empty() {
+            Instant::MAX
+        } else {
+            now + SWEEP_INTERVAL
         };
     }
 }

@@ -179,17 +179,19 @@ impl<I: Identity> IncomingQueries<I> {
             Some(_) => (shared / self.backlog.len().max(1)).clamp(1, BACKLOG_MAX),
             None => BACKLOG_MAX,
         };
-        let (open_max, backlog_max) = match is_exempt {
-            true => (INCOMING_QUERIES_MAX, EXEMPT_BACKLOG_MAX),
-            false => (QUERIES_PER_MEMBER_MAX, backlog_share),
+        let (open_max, backlog_max) = if is_exempt {
+            (INCOMING_QUERIES_MAX, EXEMPT_BACKLOG_MAX)
+        } else {
+            (QUERIES_PER_MEMBER_MAX, backlog_share)
         };
         let share = (SHARED_QUERIES / self.cache.open_callers.max(1)).max(1);
         let free = INCOMING_QUERIES_MAX.saturating_sub(self.cache.usage.open);
         let backlog = self.backlog.iter(addr).filter(|reply| !is_refusal(reply));
         if caller.usage.open >= open_max.min(share).min(free) {
-            Some(match caller.is_mostly_slow() {
-                true => Refusal::SlowHandler,
-                false => Refusal::Burst,
+            Some(if caller.is_mostly_slow() {
+                Refusal::SlowHandler
+            } else {
+                Refusal::Burst
             })
         } else if !self.cache.has_room(caller) {
             Some(Refusal::CacheFull)
@@ -477,9 +479,10 @@ mod tests {
                 (1..100).filter_map(|n| admit(incoming, port, n)).count()
             };
             for port in 1..=500 {
-                match are_open {
-                    true => assert!(admit(&mut incoming, port, 0).is_some()),
-                    false => assert_eq!(serve(&mut incoming, port, 1), 1),
+                if are_open {
+                    assert!(admit(&mut incoming, port, 0).is_some());
+                } else {
+                    assert_eq!(serve(&mut incoming, port, 1), 1);
                 }
             }
             incoming.handle_timeout(Instant::ZERO + Duration::from_secs(1));

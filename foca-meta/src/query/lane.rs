@@ -51,9 +51,10 @@ impl Lane {
     /// Returns the lane's rank, if a query waits. The lowest rank gets the next turn.
     pub(super) fn rank(&self) -> Option<Rank> {
         let waiting_since = self.waiting.first()?.created_at.max(self.last_turn);
-        Some(match self.in_flight < SHARE {
-            true => Rank::BelowShare(self.in_flight, waiting_since),
-            false => Rank::HasShare(self.waiting.len()),
+        Some(if self.in_flight < SHARE {
+            Rank::BelowShare(self.in_flight, waiting_since)
+        } else {
+            Rank::HasShare(self.waiting.len())
         })
     }
 

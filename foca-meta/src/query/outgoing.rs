@@ -112,9 +112,10 @@ impl<I: Identity> OutgoingQueries<I> {
             self.shared += u64::from(to != local);
         }
 
-        let state = match to == local {
-            true => State::Accepted,
-            false => State::Waiting,
+        let state = if to == local {
+            State::Accepted
+        } else {
+            State::Waiting
         };
         let query = PendingQuery {
             to: Peer::unsolicited(to.clone()),
@@ -179,9 +180,10 @@ impl<I: Identity> OutgoingQueries<I> {
             let is_busy = self.is_busy(&query.to.id, &query.name);
             if query.ticket.deadline <= now {
                 let only_waited = query.state == State::Waiting && is_busy;
-                let error = match query.state == State::Refused || only_waited {
-                    true => QueryError::Busy,
-                    false => QueryError::NoAnswer,
+                let error = if query.state == State::Refused || only_waited {
+                    QueryError::Busy
+                } else {
+                    QueryError::NoAnswer
                 };
                 self.record_response_time(now, id);
                 self.complete(id, Err(error));
@@ -328,9 +330,10 @@ impl<I: Identity> OutgoingQueries<I> {
         let queue = self.peers.entry(addr.clone());
         let queue = queue.or_insert_with(PeerQueue::new);
         change(queue);
-        match queue.is_ready() {
-            true => self.pacer.ready.insert(addr.clone()),
-            false => self.pacer.ready.remove(addr),
+        if queue.is_ready() {
+            self.pacer.ready.insert(addr.clone())
+        } else {
+            self.pacer.ready.remove(addr)
         };
         if queue.is_idle() {
             self.peers.remove(addr);
@@ -491,9 +494,10 @@ mod tests {
         let mut silent_at = 0;
         for millis in (0..20_000).step_by(10) {
             for (id, _) in transmit(&mut queries, millis) {
-                match id == silent.0 {
-                    true => silent_at = millis,
-                    false => queries.on_result(at(millis), id, Ok(Vec::new())),
+                if id == silent.0 {
+                    silent_at = millis;
+                } else {
+                    queries.on_result(at(millis), id, Ok(Vec::new()));
                 }
             }
             assert!(millis - silent_at <= 2_000);

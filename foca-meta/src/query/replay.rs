@@ -89,9 +89,10 @@ impl<A: Clone + Ord> ReplayFilter<A> {
     }
 
     pub(crate) fn insert(&mut self, addr: &A, number: u32) {
-        let (windows_max, ranges_max) = match self.ranges < TOTAL_RANGES_MAX {
-            true => (WINDOWS_MAX, RANGES_MAX),
-            false => (WINDOWS_MIN, RANGES_MIN),
+        let (windows_max, ranges_max) = if self.ranges < TOTAL_RANGES_MAX {
+            (WINDOWS_MAX, RANGES_MAX)
+        } else {
+            (WINDOWS_MIN, RANGES_MIN)
         };
         let sender = self.senders.entry(addr.clone()).or_default();
         self.lru.remove(&sender.used);

@@ -72,9 +72,10 @@ pub(crate) struct Store<I> {
 impl<I> Store<I> {
     /// Returns the bytes that count against `bytes_max` for an item with `len` bytes of payload.
     const fn cost(key: Key, len: usize) -> usize {
-        match is_event(key) {
-            true => 0,
-            false => len + size_of::<Item<I>>() + size_of::<(Key, Slot)>(),
+        if is_event(key) {
+            0
+        } else {
+            len + size_of::<Item<I>>() + size_of::<(Key, Slot)>()
         }
     }
 

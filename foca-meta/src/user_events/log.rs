@@ -98,11 +98,12 @@ impl<I> EventLog<I> {
     pub(crate) fn observe_clock(&mut self, clock: u32) -> bool {
         let ahead = self.ahead(clock);
         self.is_synced |= ahead.abs() <= JUMP_MAX;
-        let step = match self.is_synced {
-            true => ahead.clamp(0, JUMP_MAX),
+        let step = if self.is_synced {
+            ahead.clamp(0, JUMP_MAX)
+        } else {
             // The cluster's clock can have any value, so approach it in growing steps in either
             // direction.
-            false => ahead.clamp(-self.jump, self.jump),
+            ahead.clamp(-self.jump, self.jump)
         };
         self.clock = self.clock.wrapping_add_signed(step);
         self.jump = (2 * self.jump).min(1 << 31);

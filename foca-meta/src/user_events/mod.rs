@@ -107,9 +107,10 @@ impl<I: Identity> UserEvents<I> {
         if !replica.anti_entropy.is_alone(status) {
             let period = replica.gossip.average_duration();
             self.accepted.retain(|accepted| now < *accepted + period);
-            let drafts_max = match self.log.is_overfull() && now >= self.merging_until {
-                true => BUSY_DRAFTS_MAX,
-                false => EVENTS_PENDING_MAX,
+            let drafts_max = if self.log.is_overfull() && now >= self.merging_until {
+                BUSY_DRAFTS_MAX
+            } else {
+                EVENTS_PENDING_MAX
             };
             if self.accepted.len() >= EVENTS_PENDING_MAX || self.drafts.len() >= drafts_max {
                 replica.stats.events_rejected += 1;
@@ -235,9 +236,10 @@ impl<I: Identity> UserEvents<I> {
             replica.anti_entropy.schedule(now + REPAIR_INTERVAL);
             self.burst_until = now + SPREAD_MAX;
         }
-        self.evicted.truncate(match now < self.burst_until {
-            true => RETAINED_MAX,
-            false => EVENTS_MAX,
+        self.evicted.truncate(if now < self.burst_until {
+            RETAINED_MAX
+        } else {
+            EVENTS_MAX
         });
     }
 

@@ -93,9 +93,10 @@ impl Window {
             SHARED_EVENTS * weight / weights.values().sum::<usize>()
         });
         // Peers that cannot fetch the earlier events yet would lose them to more.
-        let share = match self.was_limited(now, NOTICE_MAX) {
-            true => 0,
-            false => equal_share.max(weighted_share),
+        let share = if self.was_limited(now, NOTICE_MAX) {
+            0
+        } else {
+            equal_share.max(weighted_share)
         };
         // The extra event lets a small share grow.
         (share + 1).saturating_sub(in_flight)

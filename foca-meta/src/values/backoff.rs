@@ -21,9 +21,10 @@ pub(super) struct Backoff {
 
 impl Backoff {
     pub(super) const fn due(&self) -> Instant {
-        match self.has_conflict {
-            true => self.until,
-            false => Instant::MAX,
+        if self.has_conflict {
+            self.until
+        } else {
+            Instant::MAX
         }
     }
 

@@ -46,11 +46,12 @@ impl RateLimit {
         sent: usize,
         store: &Store<I>,
     ) -> usize {
-        let cost = match store.all_support_patches() {
-            true => sent.min(len) + CHANGE_BYTES,
+        let cost = if store.all_support_patches() {
+            sent.min(len) + CHANGE_BYTES
+        } else {
             // An older member charges whole values, and may wait until they have used less than
             // four fifths of the limit.
-            false => (len + CHANGE_BYTES) * 4 / 3,
+            (len + CHANGE_BYTES) * 4 / 3
         };
         // Each member has at most one change in the queue. A longer backlog comes from peers with a
         // higher limit, and would outlast their changes.

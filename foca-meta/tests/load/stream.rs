@@ -133,9 +133,10 @@ impl Stream {
         }
         for _ in 0..self.take_due(now) {
             *serial += 1;
-            let name = match self.kind.has_id {
-                true => format!("{}-{serial:x}", self.kind.name),
-                false => self.kind.name.to_owned(),
+            let name = if self.kind.has_id {
+                format!("{}-{serial:x}", self.kind.name)
+            } else {
+                self.kind.name.to_owned()
             };
             let request = Request {
                 handler: draw(&mut self.random, &self.kind.handler),

@@ -178,9 +178,10 @@ impl Addresses {
             (None, None) => return Ok((Ipv4Addr::LOCALHOST, PORT_DEFAULT).into()),
             (None, Some(Advertise::Addr(addr))) => (addr.ip(), addr.port()),
             (None, Some(Advertise::Local(subnet @ Selector::Subnet { ip, .. }))) => {
-                match ip.is_loopback() {
-                    true => (subnet.select(Some(*ip), &self.seed_ips())?, 0),
-                    false => (*ip, 0),
+                if ip.is_loopback() {
+                    (subnet.select(Some(*ip), &self.seed_ips())?, 0)
+                } else {
+                    (*ip, 0)
                 }
             }
             (None, Some(Advertise::Local(selector))) => {

@@ -53,9 +53,10 @@ fn socket_addr(text: &str, default_port: u16) -> Option<SocketAddr> {
 /// valid, and otherwise describes the expected `form`.
 fn invalid(text: &str, form: &str) -> AddressError {
     let with_valid_port = text.rsplit_once(':').map(|(ip, _)| format!("{ip}:0"));
-    match with_valid_port.is_some_and(|addr| addr.parse::<SocketAddr>().is_ok()) {
-        true => AddressError::invalid(text, "the port must be a number up to 65535"),
-        false => AddressError::invalid(text, form),
+    if with_valid_port.is_some_and(|addr| addr.parse::<SocketAddr>().is_ok()) {
+        AddressError::invalid(text, "the port must be a number up to 65535")
+    } else {
+        AddressError::invalid(text, form)
     }
 }
 

@@ -143,12 +143,13 @@ impl Detection {
             }
         }
         // Peers that share the seed list expect this host at the address that the list names.
-        let sources = match listed.is_empty() {
-            true => sources
+        let sources = if listed.is_empty() {
+            sources
                 .into_iter()
                 .map(|ip| stable(ip, HostAddrs::Keep))
-                .collect(),
-            false => listed,
+                .collect()
+        } else {
+            listed
         };
         if sources.is_empty()
             && let Some(ip) = self.hinted_source()

@@ -170,12 +170,13 @@ impl Secret {
                 None => detect_mistake(line).map_or_else(|| derive_key(line, cluster), Err),
             })
             .collect::<Result<_, _>>()
-            .map_err(
-                |error| match error != SecretError::Memory && is_json_list(&self.text) {
-                    true => SecretError::Json,
-                    false => error,
-                },
-            )?;
+            .map_err(|error| {
+                if error != SecretError::Memory && is_json_list(&self.text) {
+                    SecretError::Json
+                } else {
+                    error
+                }
+            })?;
         for warning in self.warnings() {
             warn!("{warning}");
         }

@@ -104,10 +104,11 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         state.engine.node.expect_refusals();
         let stall_timeout = stall_timeout(state.engine.node.config());
         let stall_min = stall_min(state.engine.node.config());
-        let received_bytes = match cuts_off {
+        let received_bytes = if cuts_off {
             // The extra byte reveals an oversized datagram.
-            true => state.engine.node.config().datagram_bytes_max + 1,
-            false => RECEIVED_BYTES_MAX,
+            state.engine.node.config().datagram_bytes_max + 1
+        } else {
+            RECEIVED_BYTES_MAX
         };
         drop(state);
         Self {
@@ -162,9 +163,10 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         state.engine.update();
         let view_subscribers = state.engine.publish_view();
         // After any work, another round follows at once.
-        let due = match has_progressed || work != Work::Nothing {
-            true => Some(now),
-            false => state.engine.poll_timeout(),
+        let due = if has_progressed || work != Work::Nothing {
+            Some(now)
+        } else {
+            state.engine.poll_timeout()
         };
         let needs_host_ips = state.engine.node.poll_host_ips();
         let is_notified = state.engine.node.leaving.stage() == Stage::Notified;
@@ -284,11 +286,13 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         }
         // The node accepts an old datagram any number of times, to correct its sender's clock. It
         // must not vouch for a connection, because anyone may have recorded it.
-        self.io
-            .handle_verdict(verdict.and_then(|evidence| match evidence.may_be_replayed {
-                true => Err(Reject::Replayed),
-                false => Ok(()),
-            }));
+        self.io.handle_verdict(verdict.and_then(|evidence| {
+            if evidence.may_be_replayed {
+                Err(Reject::Replayed)
+            } else {
+                Ok(())
+            }
+        }));
     }
 
     /// Drains ICMP errors. Runs after sending, because a nearby host replies almost immediately.

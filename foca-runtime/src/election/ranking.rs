@@ -104,9 +104,10 @@ impl<I: Addressable> Records<I> {
     /// led more recently.
     pub(crate) fn witnesses(&self, position: Position) -> impl Iterator<Item = MemberKey> {
         let Position { rank, addr } = position;
-        let record = match addr == self.own_position.addr {
-            true => Some(&self.own),
-            false => self.peers.get(&addr).map(|peer| &peer.record),
+        let record = if addr == self.own_position.addr {
+            Some(&self.own)
+        } else {
+            self.peers.get(&addr).map(|peer| &peer.record)
         };
         self.iter().filter_map(move |(witness, witness_record)| {
             // A member without a record does not process demotions.

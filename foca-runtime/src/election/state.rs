@@ -395,9 +395,10 @@ impl<I: Addressable> ElectionState<I> {
         let leads = is_current && tally.leader.as_ref().is_some_and(|leader| leader.is_me);
         // During a term only candidates count, or leaders of disjoint elections would keep
         // outbidding each other.
-        let floor = match replace(&mut campaign.is_in_term, leads) {
-            true => tally.token_floor,
-            false => self.greatest_token,
+        let floor = if replace(&mut campaign.is_in_term, leads) {
+            tally.token_floor
+        } else {
+            self.greatest_token
         };
         campaign.update(context, tally, is_current);
         if was_waiting && campaign.turn != Turn::Waiting && campaign.has_quorum() {

@@ -68,9 +68,12 @@ where
             publisher.departed.forget_on_departure(now, id);
             // Another member may have the same name.
             let is_listed = publisher.departed.get(id).is_some();
-            publisher.departed.remove_if(|member| match is_listed {
-                true => member.id == *id,
-                false => is_meant(member),
+            publisher.departed.remove_if(|member| {
+                if is_listed {
+                    member.id == *id
+                } else {
+                    is_meant(member)
+                }
             })
         })
     }

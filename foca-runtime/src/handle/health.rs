@@ -69,9 +69,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn status(&self) -> Status {
         let state = self.shared().lock();
-        match state.engine.node.leaving.is_flushing() {
-            true => Status::Left,
-            false => state.engine.node.status(),
+        if state.engine.node.leaving.is_flushing() {
+            Status::Left
+        } else {
+            state.engine.node.status()
         }
     }
 

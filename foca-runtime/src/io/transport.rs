@@ -279,9 +279,10 @@ impl PeerBlocked {
     /// Marks a `WouldBlock` from [`Transport::poll_send`] as congestion of a single peer. Other
     /// errors are returned unchanged.
     pub(crate) fn mark(error: io::Error) -> io::Error {
-        match error.kind() == io::ErrorKind::WouldBlock {
-            true => io::Error::new(io::ErrorKind::WouldBlock, Self),
-            false => error,
+        if error.kind() == io::ErrorKind::WouldBlock {
+            io::Error::new(io::ErrorKind::WouldBlock, Self)
+        } else {
+            error
         }
     }
 

@@ -310,9 +310,10 @@ impl JoinProgress {
     /// Returns the addresses that the node tries to join through (its seeds, or else its saved
     /// members) as long as no peer has responded.
     pub(crate) fn unreachable_seeds(&self) -> Vec<String> {
-        match self.is_participating() && self.contacted_at.is_none() {
-            true => self.seeds.iter().chain(&self.saved).cloned().collect(),
-            false => Vec::new(),
+        if self.is_participating() && self.contacted_at.is_none() {
+            self.seeds.iter().chain(&self.saved).cloned().collect()
+        } else {
+            Vec::new()
         }
     }
 

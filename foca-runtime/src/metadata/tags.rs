@@ -92,9 +92,10 @@ fn join(typed: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
         value.extend(len.to_be_bytes());
         value.extend(MARK);
     }
-    match value.len() > VALUE_BYTES_MAX {
-        true => Err(MetaError::TooLong),
-        false => Ok(value),
+    if value.len() > VALUE_BYTES_MAX {
+        Err(MetaError::TooLong)
+    } else {
+        Ok(value)
     }
 }
 

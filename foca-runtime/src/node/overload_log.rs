@@ -83,9 +83,10 @@ impl OverloadLog {
         let stats = stats();
         for (limit, streak) in LIMITS.iter().zip(&mut self.streaks) {
             let count = (limit.counter)(&stats);
-            streak.intervals = match count > streak.count {
-                true => streak.intervals.saturating_add(1),
-                false => 0,
+            streak.intervals = if count > streak.count {
+                streak.intervals.saturating_add(1)
+            } else {
+                0
             };
             streak.count = count;
             if streak.intervals >= INTERVALS_MIN && streak.log.admit(now) {

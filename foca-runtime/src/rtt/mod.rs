@@ -206,9 +206,10 @@ impl<I: Addressable> RttTable<I> {
     fn record(&mut self, id: I, outcome: Outcome) {
         let estimate = self.estimates.get_mut(id.addr());
         let estimate = estimate.filter(|estimate| estimate.id == id);
-        match estimate.is_some_and(|estimate| estimate.record(outcome)) {
-            true => self.queue.push_back(id),
-            false => self.must_wake = true,
+        if estimate.is_some_and(|estimate| estimate.record(outcome)) {
+            self.queue.push_back(id);
+        } else {
+            self.must_wake = true;
         }
     }
 

@@ -167,16 +167,18 @@ impl<S: Stream> Peer<S> {
 
     /// Returns the time at which the connection times out. Writing a frame postpones it.
     pub(super) fn expires_at(&self) -> Instant {
-        match self.queue.is_empty() {
-            true => self.active_at + OUTBOUND_IDLE_TIMEOUT,
-            false => self.active_at + SEND_TIMEOUT,
+        if self.queue.is_empty() {
+            self.active_at + OUTBOUND_IDLE_TIMEOUT
+        } else {
+            self.active_at + SEND_TIMEOUT
         }
     }
 
     pub(super) fn deadline(&self) -> Instant {
-        let deadline = match self.queue.is_empty() || self.is_stalled {
-            true => self.expires_at(),
-            false => self.active_at + STALL_TIME,
+        let deadline = if self.queue.is_empty() || self.is_stalled {
+            self.expires_at()
+        } else {
+            self.active_at + STALL_TIME
         };
         let redial = self.redial.as_ref();
         redial.map_or(deadline, |redial| redial.next_at.min(deadline))

@@ -102,9 +102,10 @@ impl<S: Stream> Connection<S> {
         }
         frames += usize::from(!rest.is_empty());
         // Garbage can look like thousands of frames.
-        match self.is_verified {
-            true => frames,
-            false => frames.min(1),
+        if self.is_verified {
+            frames
+        } else {
+            frames.min(1)
         }
     }
 }

@@ -90,9 +90,10 @@ impl<S: Stream> Outbound<S> {
                 expires_at,
             });
             self.wake_by(expires_at);
-            return match self.make_room() {
-                true => self.open(dial, now, to),
-                false => Ok(()),
+            return if self.make_room() {
+                self.open(dial, now, to)
+            } else {
+                Ok(())
             };
         };
         let peer = &mut self.peers[index];
@@ -181,9 +182,10 @@ impl<S: Stream> Outbound<S> {
         // Dials to a failed host go on for hours.
         let connected = self.peers.iter().filter(|peer| !peer.is_dialling());
         let mut requests = connected.filter_map(|peer| peer.request);
-        match requests.any(|request| request.sent_at + SWEEP_INTERVAL <= now) {
-            true => SWEEP_INTERVAL,
-            false => IDLE_SWEEP_INTERVAL,
+        if requests.any(|request| request.sent_at + SWEEP_INTERVAL <= now) {
+            SWEEP_INTERVAL
+        } else {
+            IDLE_SWEEP_INTERVAL
         }
     }
 
@@ -286,9 +288,10 @@ impl<S: Stream> Outbound<S> {
                 };
             }
             if peer.queue.is_empty() || peer.reconnects == RECONNECTS_MAX {
-                let reason = match peer.queue.is_empty() {
-                    true => Series::ClosedByPeer,
-                    false => Series::ReconnectsExhausted,
+                let reason = if peer.queue.is_empty() {
+                    Series::ClosedByPeer
+                } else {
+                    Series::ReconnectsExhausted
                 };
                 self.close(index, reason);
                 return Ok(());
@@ -358,9 +361,10 @@ impl<S: Stream> Outbound<S> {
                     self.counters.count(Series::DialTimeout);
                     tracing::debug!(%to, "dialling timed out");
                 }
-                let reason = match is_idle {
-                    true => Series::Idle,
-                    false => Series::SendTimeout,
+                let reason = if is_idle {
+                    Series::Idle
+                } else {
+                    Series::SendTimeout
                 };
                 self.close(index, reason);
                 continue;

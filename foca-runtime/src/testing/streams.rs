@@ -42,9 +42,10 @@ pub struct Host {
 impl Host {
     fn check_files(&self) -> io::Result<()> {
         const EMFILE: i32 = if cfg!(unix) { 24 } else { 10_024 };
-        match self.files_max.is_some_and(|max| self.files >= max) {
-            true => Err(io::Error::from_raw_os_error(EMFILE)),
-            false => Ok(()),
+        if self.files_max.is_some_and(|max| self.files >= max) {
+            Err(io::Error::from_raw_os_error(EMFILE))
+        } else {
+            Ok(())
         }
     }
 }

@@ -72,9 +72,10 @@ impl<I: Identity> Departed<I> {
                 && (other.id.generation() == member.id.generation()
                     || other.name() == member.name())
         });
-        let (queue, retention) = match member.state == State::Left {
-            true => (&mut self.left, self.retention.left),
-            false => (&mut self.failed, self.retention.failed),
+        let (queue, retention) = if member.state == State::Left {
+            (&mut self.left, self.retention.left)
+        } else {
+            (&mut self.failed, self.retention.failed)
         };
         if ago >= retention {
             return false;

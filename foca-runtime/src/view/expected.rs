@@ -71,9 +71,10 @@ impl<I: Identity> Expected<I> {
 
     /// Removes and returns the members whose time has passed.
     pub(crate) fn take_overdue(&mut self, now: Instant) -> Vec<Arc<MemberView<I>>> {
-        match now < self.deadline {
-            true => Vec::new(),
-            false => std::mem::take(&mut self.members),
+        if now < self.deadline {
+            Vec::new()
+        } else {
+            std::mem::take(&mut self.members)
         }
     }
 

@@ -238,9 +238,10 @@ impl<I: Identity> MemberView<I> {
     pub(crate) fn successor(&self, id: I, state: State, is_me: bool) -> Self {
         let is_same = (&self.id, self.state) == (&id, state);
         Self {
-            since: match is_same {
-                true => self.since,
-                false => SystemTime::now(),
+            since: if is_same {
+                self.since
+            } else {
+                SystemTime::now()
             },
             id,
             state,

@@ -137,9 +137,10 @@ impl<I: Addressable> Publisher<I> {
         let Some(Member { id, state, .. }) = member.filter(|member| member.state.is_active())
         else {
             let has_left = member.is_some_and(|member| member.state == State::Left);
-            let reason = match has_left {
-                true => GoneReason::Left,
-                false => GoneReason::Down,
+            let reason = if has_left {
+                GoneReason::Left
+            } else {
+                GoneReason::Down
             };
             let isolation = &node.diagnostics().isolation;
             let is_isolated = isolation.is_isolated(node.now(), node.config().probe_period);

@@ -68,8 +68,9 @@ fn ring_node<I: Addressable>(member: &MemberView<I>) -> RingNode {
         // The tag is untrusted and may not be a number.
         .weight(member.tag("weight").parse().unwrap_or(1.0))
         .process(member.id.generation());
-    match member.state.is_active() {
-        true => node,
-        false => node.gone(),
+    if member.state.is_active() {
+        node
+    } else {
+        node.gone()
     }
 }

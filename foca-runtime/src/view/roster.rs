@@ -82,11 +82,13 @@ impl<I: Identity> View<I> {
     ///
     /// Entries are ordered by address. The iterator owns a cheap clone of the view.
     pub fn roster(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
-        self.merged()
-            .filter_map(|member| match member.is_pending() {
-                true => member.listed().or(Some(member)),
-                false => member.listed(),
-            })
+        self.merged().filter_map(|member| {
+            if member.is_pending() {
+                member.listed().or(Some(member))
+            } else {
+                member.listed()
+            }
+        })
     }
 
     /// Returns the changes from the roster of `earlier` to this one, omitting pending members and

@@ -30,9 +30,10 @@ pub(crate) struct Node<I> {
 /// Returns the tree key of a member. An address has one active member but can have several departed
 /// generations.
 pub(crate) fn key<I: Identity>(member: &MemberView<I>) -> Key<'_, I> {
-    match member.state.is_active() {
-        true => (member.id.addr(), 0),
-        false => (member.id.addr(), member.id.generation()),
+    if member.state.is_active() {
+        (member.id.addr(), 0)
+    } else {
+        (member.id.addr(), member.id.generation())
     }
 }
 
@@ -85,9 +86,10 @@ pub(crate) fn insert<I: Identity>(tree: &mut Tree<I>, member: Arc<MemberView<I>>
         }
         Some(node) if node.outranks(&member) => {
             let node = Arc::make_mut(node);
-            match key(&member) < node.key() {
-                true => insert(&mut node.left, member),
-                false => insert(&mut node.right, member),
+            if key(&member) < node.key() {
+                insert(&mut node.left, member)
+            } else {
+                insert(&mut node.right, member)
             }
         }
         _ => {

@@ -144,9 +144,12 @@ fn unresolved_seeds_are_a_fault_until_one_resolves() {
     let net = Net::new();
     let mut seed = net.member(0);
     let mut member = net.member_with(1, |config| {
-        let resolve = |name: &str| match RESOLVES.load(Ordering::Relaxed) && name == "seed:7000" {
-            true => Ok(vec![Net::addr(0)]),
-            false => Err(io::ErrorKind::NotFound.into()),
+        let resolve = |name: &str| {
+            if RESOLVES.load(Ordering::Relaxed) && name == "seed:7000" {
+                Ok(vec![Net::addr(0)])
+            } else {
+                Err(io::ErrorKind::NotFound.into())
+            }
         };
         config
             .seed_names(["seed:7000", "gone:7000"])

@@ -56,9 +56,8 @@ fn simultaneous_bursts_log_no_warning() {
 #[test]
 fn steady_events_log_no_warning() {
     for per_step in [5, 10] {
-        assert_quiet(3, 27 * SECOND, |step, n| match n == 0 && step < 250 {
-            true => per_step,
-            false => 0,
+        assert_quiet(3, 27 * SECOND, |step, n| {
+            if n == 0 && step < 250 { per_step } else { 0 }
         });
     }
 }

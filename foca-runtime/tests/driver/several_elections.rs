@@ -92,9 +92,10 @@ fn leader_does_not_step_down_for_another_election() {
     for is_pause in [true, false] {
         let mut cluster = Cluster::start(&members, &[('j', 3), ('s', 2)], 30 * SECOND);
         let log = Log::begin();
-        match is_pause {
-            true => cluster.paused = vec![1, 2],
-            false => cluster.net.cut(&[0], &[1, 2]),
+        if is_pause {
+            cluster.paused = vec![1, 2];
+        } else {
+            cluster.net.cut(&[0], &[1, 2]);
         }
         cluster.keep_leading(&[('j', 0)], 20 * SECOND);
         assert_eq!(cluster.leaders(), [('j', 0)]);

@@ -96,9 +96,10 @@ impl Host {
         let mut buf = vec![0; 65_536];
         while let Poll::Ready(received) = self.tcp.poll_recv(&mut cx(), self.now, &mut buf) {
             let datagram = buf[..received.expect("never an error").0].to_vec();
-            let verdict = match datagram.starts_with(b"!") {
-                true => Err(Reject::Undecodable),
-                false => Ok(()),
+            let verdict = if datagram.starts_with(b"!") {
+                Err(Reject::Undecodable)
+            } else {
+                Ok(())
             };
             self.tcp.handle_verdict(self.now, verdict);
             self.received.push(datagram);

@@ -39,9 +39,10 @@ impl TimeSource for Time {
 
     // Every member is polled at every step, so no waker is needed.
     fn poll_sleep(&mut self, _: &mut Context<'_>, deadline: Instant) -> Poll<()> {
-        match deadline <= self.now() {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
+        if deadline <= self.now() {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
         }
     }
 

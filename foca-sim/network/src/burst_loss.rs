@@ -104,9 +104,10 @@ impl PathState {
     }
 
     fn draw_duration(&mut self) -> Duration {
-        let mean = match self.bad {
-            true => self.bursts.bad_mean,
-            false => self.bursts.good_mean,
+        let mean = if self.bad {
+            self.bursts.bad_mean
+        } else {
+            self.bursts.good_mean
         };
         self.dice.exponential(mean)
     }

@@ -91,9 +91,10 @@ impl Link {
         let [min_us, max_us] = [self.latency.start(), self.latency.end()].map(as_micros);
         let span_us = max_us.saturating_sub(min_us).saturating_add(1);
         let plain = Duration::from_micros((min_us + dice.below(span_us)).max(1));
-        let reorder_delay = match dice.happens(self.reordered_per_million) {
-            true => self.reordered_by,
-            false => Duration::ZERO,
+        let reorder_delay = if dice.happens(self.reordered_per_million) {
+            self.reordered_by
+        } else {
+            Duration::ZERO
         };
         let jitter = match self.jitter_mean {
             Duration::ZERO => Duration::ZERO,

@@ -35,9 +35,10 @@ impl Sample {
         let below = self.0[rank.floor() as usize];
         let above = self.0[rank.ceil() as usize];
         // Interpolating between two infinities would give NaN.
-        match below == above {
-            true => below,
-            false => below + (above - below) * rank.fract(),
+        if below == above {
+            below
+        } else {
+            below + (above - below) * rank.fract()
         }
     }
 

@@ -102,9 +102,10 @@ fn check_links(network: &NetworkSpec, source: &Source, warn: impl Fn(String)) {
 fn replaces(later: &Between, earlier: &Between) -> bool {
     let is_same = later.from == earlier.from && later.to == earlier.to;
     let is_reverse = later.from == earlier.to && later.to == earlier.from;
-    match later.one_way {
-        true => is_same && earlier.one_way,
-        false => is_same || is_reverse,
+    if later.one_way {
+        is_same && earlier.one_way
+    } else {
+        is_same || is_reverse
     }
 }
 

@@ -30,9 +30,10 @@ impl Broadcasts<NodeId> for Items {
         let Ok(number) = item.try_into().map(u32::from_be_bytes) else {
             return Verdict::Malformed;
         };
-        match self.0.insert(number) {
-            true => Verdict::Spread(number),
-            false => Verdict::Known,
+        if self.0.insert(number) {
+            Verdict::Spread(number)
+        } else {
+            Verdict::Known
         }
     }
 }

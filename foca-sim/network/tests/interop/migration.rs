@@ -44,9 +44,10 @@ impl Migration {
         let count = Rc::clone(&sent);
         network.tap(move |_, _, _, datagram| {
             let [mut foca2, mut native] = count.get();
-            match datagram.starts_with(&MAGIC) {
-                true => native += 1,
-                false => foca2 += 1,
+            if datagram.starts_with(&MAGIC) {
+                native += 1;
+            } else {
+                foca2 += 1;
             }
             count.set([foca2, native]);
         });

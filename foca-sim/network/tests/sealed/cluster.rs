@@ -116,9 +116,10 @@ pub(crate) fn minute(now: Instant) -> u32 {
 
 /// Creates a sealed envelope with a correct clock, or a plaintext envelope.
 pub(crate) fn envelope(is_sealed: bool, n: u8, generation: u64, now: Instant) -> Box<dyn Envelope> {
-    match is_sealed {
-        true => sealed(n, generation, now, minute(now)),
-        false => Box::new(CheckedEnvelope::default()),
+    if is_sealed {
+        sealed(n, generation, now, minute(now))
+    } else {
+        Box::new(CheckedEnvelope::default())
     }
 }
 

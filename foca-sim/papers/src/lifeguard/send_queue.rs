@@ -41,9 +41,10 @@ impl SendQueue {
         let is_surplus = matches!(next, Some((_, Timer::Gossip))) && self.holds(GOSSIP);
         member.handle_timeout(now);
         // An empty buffer makes the node skip this round and gossip its updates later.
-        let capacity = match is_surplus {
-            true => 0,
-            false => member.foca().config().datagram_bytes_max,
+        let capacity = if is_surplus {
+            0
+        } else {
+            member.foca().config().datagram_bytes_max
         };
         let mut out = vec![0; capacity];
         while let Some((to, len)) = member.poll_transmit(now, &mut out) {

@@ -66,9 +66,10 @@ impl World {
         while elections.len() < count && !free.is_empty() {
             let is_main = elections.len() == MAIN;
             let least = if is_main { 3 } else { free.len().min(2) };
-            let size = match rng.below(2) == 0 && (count == 1 || !are_disjoint) {
-                true => free.len(),
-                false => least + rng.below((free.len() - least) as u64 + 1) as usize,
+            let size = if rng.below(2) == 0 && (count == 1 || !are_disjoint) {
+                free.len()
+            } else {
+                least + rng.below((free.len() - least) as u64 + 1) as usize
             };
             let mut hosts = free[..size].to_vec();
             hosts.sort_unstable();
@@ -126,9 +127,12 @@ impl World {
 
     /// Returns the elections in which `host` is a candidate unless it is drained.
     pub(super) fn elections_of(&self, host: u16) -> impl Iterator<Item = usize> {
-        (0..self.elections.len()).filter(move |election| match host < self.nodes {
-            true => self.elections[*election].hosts.contains(&host),
-            false => *election == MAIN,
+        (0..self.elections.len()).filter(move |election| {
+            if host < self.nodes {
+                self.elections[*election].hosts.contains(&host)
+            } else {
+                *election == MAIN
+            }
         })
     }
 

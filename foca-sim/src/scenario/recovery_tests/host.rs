@@ -107,9 +107,10 @@ impl Machine for Host {
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
-        let limit = match self.is_blocked {
-            true => SOCKET_DATAGRAMS_MAX / 2,
-            false => SOCKET_DATAGRAMS_MAX,
+        let limit = if self.is_blocked {
+            SOCKET_DATAGRAMS_MAX / 2
+        } else {
+            SOCKET_DATAGRAMS_MAX
         };
         self.is_blocked = self.uplink.is_queue_in_host && self.queue.len() >= limit;
         if !self.is_blocked {

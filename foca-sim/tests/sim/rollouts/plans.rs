@@ -39,9 +39,10 @@ impl Plan {
     }
 
     fn quorum(self) -> usize {
-        match self.has_quorum {
-            true => usize::from(self.largest_size() / 2 + 1),
-            false => 1,
+        if self.has_quorum {
+            usize::from(self.largest_size() / 2 + 1)
+        } else {
+            1
         }
     }
 

@@ -104,27 +104,29 @@ impl Outage {
     /// Returns the hosts that run throughout, and stay connected to `leader`.
     fn healthy_side(&self, cluster: &Cluster<'_>, leader: u16) -> Vec<u16> {
         let side = |host: &u16| self.partitioned.contains(host);
-        let mut near = Vec::from_iter((0..cluster.plan.nodes).filter(|n| side(n) == side(&leader)));
+        let mut near: Vec<_> = (0..cluster.plan.nodes)
+            .filter(|n| side(n) == side(&leader))
+            .collect();
         near.retain(|host| !self.restarted.contains(host) && !self.paused.contains(host));
         near
     }
 
     fn spares(&self, cluster: &Cluster<'_>, election: &Electorate, leader: u16) -> bool {
         let mut near = self.healthy_side(cluster, leader);
-        let needed = match election.has_majority_quorum() {
-            true => {
-                // An earlier drill may have restarted a member without its candidacy.
-                near.retain(|host| {
-                    cluster
-                        .processes
-                        .get(host)
-                        .is_some_and(|it| it.is_candidate)
-                });
-                election.quorum
-            }
-            false if self.partitioned.is_empty() => election.hosts.len(),
+        let needed = if election.has_majority_quorum() {
+            // An earlier drill may have restarted a member without its candidacy.
+            near.retain(|host| {
+                cluster
+                    .processes
+                    .get(host)
+                    .is_some_and(|it| it.is_candidate)
+            });
+            election.quorum
+        } else if self.partitioned.is_empty() {
+            election.hosts.len()
+        } else {
             // After healing, the other side's gossip can get it declared down, and so demoted.
-            false => return false,
+            return false;
         };
         near.contains(&leader) && election.count(&near) >= needed
     }

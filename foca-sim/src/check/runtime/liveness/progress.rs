@@ -133,9 +133,10 @@ fn has_leader(
     if near.len() < electorate.quorum {
         return true;
     }
-    match faulty.is_empty() || electorate.has_majority_quorum() {
-        true => leaders.len() == 1 && leaders == previous,
-        false => !leaders.is_empty(),
+    if faulty.is_empty() || electorate.has_majority_quorum() {
+        leaders.len() == 1 && leaders == previous
+    } else {
+        !leaders.is_empty()
     }
 }
 
