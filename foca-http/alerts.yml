@@ -3,53 +3,43 @@
 # Nodes belong to one cluster if their `cluster` labels are equal. If targets have a `cluster` label too, the metric's is
 # `exported_cluster`, and both must be equal.
 #
-# The `name` label of foca_member_* is the member that is down or left. If the scraped target has a `name` label too,
-# Prometheus keeps the target's and moves the member's to `exported_name`. The first branch of each `or` moves it back.
-# `up` tells the two cases apart, because it has only the target's labels. The outer `label_replace` does the same for `addr`.
-#
-# No delay is measured with a member's timestamp, because its clock may be wrong.
-#
 # Some alerts are only for agents, which alone export foca_log_lines_dropped_total. An application may be scaled to zero, or
 # serve the metrics of several processes on one port.
 groups:
 - name: foca
   rules:
-  # How many members each node sees alive, labelled with its cluster.
-  - record: foca:members_alive
-    expr: 0 * foca_view_hash + on (job, instance) group_left () max by (job, instance) (foca_members{state="alive"})
-  # Nodes on a smaller side of a partition: they have lost several members, and another node sees more than they do.
-  # That node must list a departure itself. Otherwise it may have just started, and not know of earlier failures.
-  - record: foca:cut_off
+  # Releases up to 0.1.8 lack foca_member_absent, foca_view_size and foca_view_age_seconds.
+  - record: foca:nodes_outdated
+    expr: count by (cluster, exported_cluster) (foca_view_hash unless on (job, instance) foca_view_size)
+  # The members that are down or have left. A report's value is the size of the reporter's side, or +Inf if that side is a
+  # majority. So a node that is cut off is overruled by any node that sees more, or by a greater number of outdated nodes.
+  - record: foca:member_absent
     expr: |
-      foca:members_alive < on (cluster, exported_cluster) group_left () max by (cluster, exported_cluster) (
-        foca:members_alive and on (job, instance) foca_members{state=~"down|left"} > 0
-      )
-      and on (job, instance) foca_members{state="down"} > 1
+      max by (cluster, exported_cluster, member_state, member_name, member_addr) (foca_member_absent)
+      >= on (cluster, exported_cluster) group_left () max by (cluster, exported_cluster) (foca_view_size or foca:nodes_outdated)
   - record: foca:agents_scraped
     expr: count by (cluster, exported_cluster) (foca_view_hash and on (job, instance) foca_log_lines_dropped_total)
 
-  # Every scraped node reports a failed member, so aggregate to get one alert per member.
-  # Nodes that are cut off report all the healthy members, so they are ignored.
+  # Down for over 60 s of the last five minutes, so a member that keeps failing fires once. Each sample stands for 15 s.
+  # `name` is not set in `labels`, because the ALERTS series of an unnamed member would get the template's text.
   - alert: MemberDown
     expr: |
-      max by (addr, name) (time() - label_replace(
-        label_replace(foca_member_down_timestamp_seconds and on (job, instance, name) up, "name", "$1", "exported_name", "(.*)")
-        or
-        (foca_member_down_timestamp_seconds unless on (job, instance, name) up),
-        "addr", "$1", "exported_addr", "(.+)"
-      ) unless on (job, instance) foca:cut_off)
-    for: 1m
-    labels: {severity: critical}
+      label_replace(
+        15 * count_over_time(foca:member_absent{member_state="down"}[5m:15s]) > 60,
+        "name", "$1", "member_name", "(.*)"
+      )
+    labels: {severity: critical, addr: '{{ $labels.member_addr }}'}
     annotations:
-      summary: '{{ if $labels.name }}{{ $labels.name }}, {{ end }}{{ $labels.addr }} is down'
+      summary: '{{ with $labels.member_name }}{{ . }}, {{ end }}{{ $labels.member_addr }} is down'
       description: 'Run `foca-agent info` on that host. If it is retired, run `foca-agent forget` with its address on another.'
-  # Nodes disagree about the membership. In a rollout they do so too, but all their views keep changing, so one view
-  # must have been stable for two minutes.
+  # Nodes disagree about the membership. In a rollout they do so too, but their views keep changing.
+  # Only recent samples count, because that of a removed target can stay for five minutes. So each change looks like a
+  # split for up to 75 s. A view must be a minute older than that, or two changes, as in a reboot, would look like one long split.
   - alert: ClusterSplit
     expr: |
-      count by (cluster, exported_cluster) (count_values by (cluster, exported_cluster) ("view", foca_view_hash)) > 1
-      and on (cluster, exported_cluster) (foca_view_hash == foca_view_hash offset 2m and changes(foca_view_hash[2m]) == 0)
-    for: 1m
+      count without (view) (count_values by (cluster, exported_cluster) ("view", last_over_time(foca_view_hash[75s]))) > 1
+      and on (cluster, exported_cluster) last_over_time(foca_view_age_seconds[75s]) > 135
+    for: 90s
     labels: {severity: critical}
     annotations:
       summary: 'members of cluster {{ or $labels.exported_cluster $labels.cluster }} see {{ $value }} different clusters'
@@ -62,24 +52,26 @@ groups:
     annotations:
       summary: 'no agent of cluster {{ or $labels.exported_cluster $labels.cluster }} can be scraped'
       description: 'Run `journalctl -u foca-agent -p warning` on any host. If the cluster is retired, silence this alert for a day.'
-  # A member left gracefully and did not return, as after a failed update. An equal timestamp means the same departure.
+  # Some agent runs with --election, and none sees a leader. foca_view_hash supplies the cluster's name.
+  # If a cluster has several elections, give the targets an `election` label.
+  - alert: NoLeader
+    expr: |
+      count by (cluster, exported_cluster, election) (foca_view_hash and on (job, instance) foca_election_has_leader)
+      unless on (cluster, exported_cluster, election) (foca_view_hash and on (job, instance) foca_election_has_leader == 1)
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: 'cluster {{ or $labels.exported_cluster $labels.cluster }} has no leader{{ with $labels.election }} for {{ . }}{{ end }}'
+      description: 'Run `foca-agent info` on a candidate to see the quorum, and `foca-agent members` to find the missing ones.'
+  # A member left gracefully and stayed away for over 15 of the last 20 minutes, as after a failed update.
   # Unnamed members are excluded, because they may have returned at another address.
   - alert: MemberLeft
-    expr: |
-      max by (addr, name) (time() - label_replace(
-        label_replace(
-          foca_member_left_timestamp_seconds{exported_name!=""} == foca_member_left_timestamp_seconds offset 15m,
-          "name", "$1", "exported_name", "(.*)"
-        )
-        or
-        (foca_member_left_timestamp_seconds{name!=""} == foca_member_left_timestamp_seconds offset 15m unless on (job, instance, name) up),
-        "addr", "$1", "exported_addr", "(.+)"
-      ))
-    labels: {severity: warning}
+    expr: 15 * count_over_time(foca:member_absent{member_state="left", member_name!=""}[20m:15s]) > 900
+    labels: {severity: warning, name: '{{ $labels.member_name }}', addr: '{{ $labels.member_addr }}'}
     annotations:
-      summary: '{{ $labels.name }}, {{ $labels.addr }} left and did not return'
+      summary: '{{ $labels.member_name }}, {{ $labels.member_addr }} left and did not return'
       description: 'Run `systemctl status foca-agent` on that host. If it is retired, run `foca-agent forget` with its address on another.'
-  # A member that returns within a minute never fires MemberDown. Setting the clock changes the start time too, but resets no counter.
+  # A member that returns at once may never fire MemberDown. Setting the clock changes the start time too, but resets no counter.
   - alert: AgentRestarting
     expr: |
       changes(process_start_time_seconds[15m]) >= 5 and resets(foca_bytes_sent_total[15m]) > 0
@@ -114,3 +106,23 @@ groups:
     annotations:
       summary: '{{ $labels.instance }} has the fault {{ or $labels.exported_kind $labels.kind }}'
       description: 'Run `foca-agent info` on that host for the details.'
+
+  # Nodes of older releases cannot name an absent member, nor report the age of their view.
+  - alert: NodeOutdated
+    expr: foca:nodes_outdated
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: 'cluster {{ or $labels.exported_cluster $labels.cluster }} has nodes that are too old for these alert rules'
+      description: 'Run `foca-agent --version` on the hosts. Upgrade the agents and applications, or use the alerts.yml of their release.'
+  # They still report that some member is down.
+  - alert: MemberDown
+    expr: |
+      count by (cluster, exported_cluster) (
+        foca_view_hash and on (job, instance) foca_member_down_timestamp_seconds unless on (job, instance) foca_view_size
+      ) unless on (cluster, exported_cluster) foca:member_absent{member_state="down"}
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'a member of cluster {{ or $labels.exported_cluster $labels.cluster }} is down'
+      description: 'Run `foca-agent members` to find it. The nodes that report it are too old for these alert rules.'
