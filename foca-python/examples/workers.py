@@ -5,7 +5,6 @@
 Request http://127.0.0.1:8000/members, kill a worker, and request it again.
 """
 
-import asyncio
 import os
 
 import foca_cluster
@@ -19,20 +18,14 @@ def join() -> Node:
     return foca_cluster.join("127.0.0.1:0", folder="workers.members", cluster="workers", tags=tags)
 
 
-def job(token: int) -> None:
-    """Do the leader's work. A real job passes the token to its store, which rejects older ones."""
-    print(f"process {os.getpid()} runs the job with token {token}", flush=True)
+def job(tick: int) -> None:
+    """Do the leader's work. A real job stores the tick under a unique key, to rule out a repeat."""
+    print(f"process {os.getpid()} runs the job for tick {tick}", flush=True)
 
 
 async def work(node: Node) -> None:
-    """Run the job every second, if this worker leads."""
-    election = node.election(role="worker")
-    while True:
-        token = (await election.elected()).token
-        # A job that blocks the event loop would hold up all requests. If it raises, `lifespan`
-        # lets another worker lead, and restarts this task.
-        await asyncio.to_thread(job, token)
-        await asyncio.sleep(1)
+    """Run the job every second, on the worker that leads."""
+    node.election(role="worker").every(1, job, timeout=12)
 
 
 app = FastAPI(lifespan=foca_cluster.lifespan(join, work))

@@ -27,20 +27,43 @@ def send(**_):
     report.delay()
 """
 
+JOB_APP = """
+import os, time
+from celery import Celery
+
+app = Celery("tasks", broker="memory://")
+
+def job(tick):
+    os.write(1, b"started\\n")
+    while not os.path.exists("stopping"):
+        time.sleep(0.05)
+    time.sleep(1.5)
+    os.write(1, node.query(node.addr, "any", timeout=60))
+
+def join_and_schedule(*args, join=blocking.join, **options):
+    node = join(*args, **options, profile="local", tags={"role": "worker"})
+    node.serve(lambda query: "finished\\n")
+    node.election(role="worker").every(1, job, timeout=60)
+    return node
+
+blocking.join = join_and_schedule
+signals.worker_ready.connect(lambda **_: os.write(1, b"ready\\n"), weak=False)
+"""
+
 POOLS = ["prefork", "solo", "threads", "gevent"]
 
 
 @pytest.fixture
 def worker(
     run: Callable[..., Program], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> Callable[[str, str], Program]:
-    """Start a worker with a pool and a seed."""
+) -> Callable[..., Program]:
+    """Start a worker with a pool, a seed and an application."""
     blocks = (block.split("```")[0] for block in README.read_text().split("```python\n")[1:])
     (hooks,) = (block for block in blocks if "celery" in block)
     monkeypatch.chdir(tmp_path)
 
-    def start(pool: str, seed: str) -> Program:
-        Path("tasks.py").write_text(hooks.replace("127.0.0.1:7000", seed) + APP)
+    def start(pool: str, seed: str, app: str = APP) -> Program:
+        Path("tasks.py").write_text(hooks.replace("127.0.0.1:7000", seed) + app)
         command = ["celery", "--quiet", "--app=tasks", "worker", "--concurrency=2", "--pool", pool]
         return run(sys.executable, "-m", *command)
 
@@ -77,3 +100,20 @@ def test_no_task_runs_if_join_fails(worker: Callable[[str, str], Program], pool:
         program.kill()
     assert program.communicate(timeout=30)[0] == ""
     assert program.returncode != 0
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+def test_shutdown_waits_for_a_job(worker: Callable[..., Program], pool: str) -> None:
+    with blocking.join("127.0.0.1:0", cluster="demo", profile="local") as seed:
+        program = worker(pool, seed.addr, JOB_APP)
+        assert program.stdout is not None
+        lines: list[str] = []
+        while not {"ready\n", "started\n"} <= set(lines):
+            lines.append(program.stdout.readline())
+            assert lines[-1], "the worker has exited"
+
+        program.terminate()
+        Path("stopping").touch()
+        assert program.wait(timeout=60) == 0
+        lines += program.stdout
+        assert lines.count("finished\n") == lines.count("started\n")

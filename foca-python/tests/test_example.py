@@ -8,6 +8,7 @@ import sys
 import time
 import urllib.request
 from collections.abc import Callable
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -76,7 +77,7 @@ def test_web_workers_form_a_cluster(workers: Program) -> None:
 
 def test_one_web_worker_runs_the_job(workers: Program) -> None:
     assert workers.stdout is not None
-    # The token and process ID of each job run.
+    # The tick and process ID of each job run.
     runs: list[tuple[int, int]] = []
     killed: set[int] = set()
     for line in workers.stdout:
@@ -85,7 +86,7 @@ def test_one_web_worker_runs_the_job(workers: Program) -> None:
         words = line.split()
         runs.append((int(words[-1]), int(words[1])))
         process = runs[-1][1]
-        if process not in killed and runs[-2:] == [runs[-1]] * 2:
+        if process not in killed and [pid for _, pid in runs[-2:]] == [process] * 2:
             if len(killed) == KILLS:
                 break
             os.kill(process, signal.SIGKILL)
@@ -93,17 +94,19 @@ def test_one_web_worker_runs_the_job(workers: Program) -> None:
     workers.terminate()
     workers.wait(timeout=20)
     # Two concurrent leaders would interleave.
-    assert runs == sorted(runs)
-    assert len({token for token, _ in runs}) == len(set(runs)) == KILLS + 1
+    terms = [process for process, _ in groupby(process for _, process in runs)]
+    assert len(terms) == len(set(terms)) == KILLS + 1
+    assert len(runs) == len(set(runs))
 
 
 def readme_service() -> dict[str, Any]:
     """Return the README's service, with a handler that fails unless its payload is a small size."""
     readme = (EXAMPLES.parent / "README.md").read_text()
     blocks = (block.split("```")[0] for block in readme.split("```python\n")[1:])
-    (code,) = (block for block in blocks if "def respond(" in block)
+    (code,) = (block for block in blocks if "node.serve(handle)" in block)
 
-    def handle(name: str, payload: bytes) -> bytes:
+    def handle(query: foca_cluster.Query) -> bytes:
+        payload = query.payload
         if not payload.isdigit():
             raise ValueError("no size: " + os.fsdecode(payload))
         return bytes(int(payload))
@@ -130,11 +133,11 @@ def test_readme_service_survives_failures_and_leaves_on_sigterm() -> None:
     asyncio.run(main())
 
 
-def test_shielded_responder_outlives_the_other_lifespan_tasks() -> None:
+def test_responder_outlives_the_other_lifespan_tasks() -> None:
     responses = []
 
     async def responder(node: foca_cluster.Node) -> None:
-        await asyncio.shield(readme_service()["respond"](node.queries()))
+        node.serve(readme_service()["handle"])
 
     async def last_caller(node: foca_cluster.Node) -> None:
         try:

@@ -1,13 +1,21 @@
 """The Python code in docs/RECIPES.md, run as documented."""
 
 import asyncio
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import foca_cluster
+import pytest
 
 PAGE = Path(__file__).parents[2] / "docs/RECIPES.md"
+
+
+def code_with(text: str) -> str:
+    blocks = (block.split("```")[0] for block in PAGE.read_text().split("```python\n")[1:])
+    (code,) = (block for block in blocks if text in block)
+    return code
 
 
 def join(role: str, *seeds: str) -> foca_cluster.Node:
@@ -23,9 +31,8 @@ async def until(condition: Callable[[], bool]) -> None:
 
 
 def test_workers_divide_the_shards_only_while_there_are_enough() -> None:
-    (block,) = PAGE.read_text().split("```python\n")[1:]
     recipe: dict[str, Any] = {}
-    exec(block.split("```")[0], recipe)
+    exec(code_with("def follow_shards"), recipe)
     shards: dict[str, set[int]] = {}
 
     def follow(node: foca_cluster.Node, name: str) -> asyncio.Task[None]:
@@ -49,5 +56,23 @@ def test_workers_divide_the_shards_only_while_there_are_enough() -> None:
                 await until(is_divided)
             await until(lambda: shards == {"a": set(), "b": set(), "web": set()})
         await asyncio.wait_for(asyncio.gather(*tasks), 20)
+
+    asyncio.run(main())
+
+
+def test_job_runs_on_the_hour(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    async def main() -> None:
+        async with join("worker") as a, join("worker", a.addr) as b:
+            monkeypatch.setattr(time, "time", lambda: 1_799_999_999.9)
+            scopes: list[dict[str, Any]] = [{"node": a}, {"node": b}]
+            for scope in scopes:
+                exec(code_with(".every("), scope)
+            await until(lambda: any(scope["election"].leadership for scope in scopes))
+            assert not capsys.readouterr().out
+
+            monkeypatch.setattr(time, "time", lambda: 1_800_000_000.9)
+            await until(lambda: "1800000000" in capsys.readouterr().out)
 
     asyncio.run(main())

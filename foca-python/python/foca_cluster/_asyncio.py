@@ -170,13 +170,27 @@ class Node(RunningNode):
 
         Return whether the peers acknowledged the flushed data and the leave notice was sent. A
         failed flush is also logged as a warning. The port is released on return.
+
+        Before ``timeout`` starts, it waits for running jobs; ``Election.every`` gives the total.
+        Cancelling that wait starts the leave at once.
         """
-        self._native.begin_leave(timeout)
+        try:
+            if self._scheduler.is_active:
+                checked_timeout(timeout)
+                await asyncio.wrap_future(self._scheduler.finish())
+        finally:
+            self._begin_leave(timeout)
+
         with suppress(_native.EndedError):
             async for _ in self.watch():
                 pass
         unregister(self._native)
         return self._native.has_left_cleanly
+
+    def _event_loop(self) -> asyncio.AbstractEventLoop | None:
+        with suppress(RuntimeError):
+            return asyncio.get_running_loop()
+        return None
 
     def watch(self) -> AsyncIterator[Change]:
         """Yield membership changes, starting with ``"up"`` for every active member.
@@ -206,7 +220,7 @@ class Node(RunningNode):
         Call ``respond`` or ``fail`` on each. Otherwise it fails when it is garbage collected, or
         times out. Without a listener, queries fail immediately, so call this before ``ready``, and
         iterate until it ends after the leave. A query that times out before it is read is skipped,
-        and its sender gets ``TimeoutError``.
+        and its sender gets ``TimeoutError``. ``serve`` runs this loop for you.
         """
         return _SourceIterator(self, self._native.queries(), list)
 

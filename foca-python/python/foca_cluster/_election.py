@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from contextvars import ContextVar
 from dataclasses import dataclass
+from math import inf
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from . import _native
+from ._callback import Callback
 from ._members import Member
 from ._running import LEFT_MESSAGE, RunningNode, checked_tags
+from ._schedule import ME
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -55,6 +58,7 @@ class BaseElection:
         self._tags = checked_tags(tags)
         self._quorum = quorum
         self._seen: tuple[tuple[str, int] | None, Leadership | None] = (None, None)
+        self._has_seen_leader = False
         if on_join := ON_JOIN.get(None):
             on_join(self)
 
@@ -93,16 +97,80 @@ class BaseElection:
         self._native.rejected(stored_token)
 
     def step_down(self) -> None:
-        """Move this node behind all other candidates in every election, so that another leads."""
-        self._native.step_down()
+        """Move this node behind all other candidates in every election, so that another leads.
+
+        On a node with jobs this takes effect between two ticks, usually within a second.
+        """
+        if self._node._scheduler.is_active:
+            self._node._scheduler.step_down()
+        else:
+            self._native.step_down()
+
+    def every(self, period: int, job: Callable[[int], object], *, timeout: float) -> None:
+        """Run ``job(tick)`` on the leader once per period, from now until the node leaves.
+
+        Call this on every candidate, right after ``join``. It returns at once. A *tick* is a Unix
+        time that is a multiple of ``period``, so a daily job runs at midnight UTC. A plain function
+        runs in a thread. An async one runs in the current event loop, or with ``blocking`` in a new
+        one for each run.
+
+        A tick that falls into a handover runs on the next leader, up to 30 s late. A tick is lost
+        if the leader has failed unnoticed, and skipped while a run takes longer than the period. A
+        partition, a crash or clocks that differ by over 0.25 s can repeat one. To rule that out,
+        store the tick under a unique key in the job's transaction.
+
+        A failed run is logged and not retried. The leader steps down once the failed periods add up
+        to 30 s. Losing the leadership does not stop a run.
+
+        Leaving waits until no job is running, and the jobs keep ticking meanwhile. That takes at
+        most twice the longest ``timeout`` plus 2 s, and then the timeout of ``leave`` starts. The
+        total must fit into your supervisor's grace period.
+
+        Args:
+            period: whole seconds between two ticks.
+            job: called with the tick, never twice at a time on one member.
+            timeout: seconds after which a run counts as failed. An async job is cancelled. A thread
+                cannot be, so this member skips the job's ticks until the call returns.
+
+        Raises:
+            TypeError: if ``job`` does not take one argument, or is async under gevent.
+            ValueError: if ``period`` or ``timeout`` is invalid.
+            EndedError: if the node is leaving or has stopped.
+
+        """
+        _check_seconds("period", period)
+        _check_seconds("timeout", timeout)
+        if period % 1:
+            msg = f"period must be a whole number of seconds, not {period}"
+            raise ValueError(msg)
+        callback = Callback(job, self._node._event_loop())
+        self._node._check_running()
+        self._node._scheduler.add(self, int(period), callback, timeout)
+
+    def _job_leader(self) -> str | None:
+        """Return the address of the member that is responsible for ticks, or ``ME``."""
+        leader = self.leader
+        self._has_seen_leader |= leader is not None
+        if leader and leader.is_me:
+            return ME if self.leadership else None
+        if self._has_seen_leader:
+            return leader.addr if leader else None
+
+        # A new member sees no leader for its first seconds, even if there is one. If it kept those
+        # ticks, it would repeat them when it replaces that leader in a deploy.
+        oldest = min(self._candidates(), key=lambda member: member.generation, default=None)
+        return oldest.addr if oldest and not oldest.is_me else None
+
+    def _candidates(self) -> list[Member]:
+        tags = self._tags.items()
+        return [member for member in self._node.members if tags <= member.tags.items()]
 
     def _key(self) -> ElectionKey:
         return self._node, frozenset(self._tags.items()), self._quorum
 
     def _timeout_error(self, what: str, timeout: float | None) -> TimeoutError:
         """Build a timeout error that describes the state of the election."""
-        tags = self._tags.items()
-        candidates = sum(tags <= member.tags.items() for member in self._node.members)
+        candidates = len(self._candidates())
         leader = self.leader
         state = self._node.not_ready or (
             f"the leader is {leader.addr}"
@@ -122,6 +190,14 @@ class BaseElection:
         current = (None if leader is None else (leader.addr, leader.generation), self.leadership)
         seen, self._seen = self._seen, current
         return True if seen != current else None
+
+
+def _check_seconds(name: str, seconds: float) -> None:
+    msg = f"{name} must be a positive number of seconds, not {seconds!r}"
+    if isinstance(seconds, bool) or not isinstance(seconds, int | float):
+        raise TypeError(msg)
+    if not 0 < seconds < inf:
+        raise ValueError(msg)
 
 
 class Condition(Generic[Result]):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._election import ON_JOIN, BaseElection
 from ._native import EndedError
+from ._scheduler import ATTEMPT, Attempt
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine
@@ -39,10 +40,10 @@ def lifespan(
         tasks: background tasks, each called with the node and cancelled at shutdown. Their
             exceptions are logged. A task that has joined an election is then restarted after 1 to
             30 seconds, because its peers still wait for this node. If the node leads any election
-            that the task has joined, it steps down. The tasks are cancelled before the node
-            leaves, so that a leader starts no further job. A job in a thread runs on, and can
-            overlap with the next leader's. To handle queries until the leave ends, wrap that loop
-            in ``asyncio.shield``: it ends by itself then.
+            that the task has joined, it steps down. A task may call ``Election.every`` or
+            ``Node.serve`` and return. Jobs and the handler belong to the node, which leaves after
+            the tasks are cancelled, so they must not use what a task closes. A restarted task
+            replaces its jobs of the same name and period.
 
     """
 
@@ -66,8 +67,10 @@ async def _run(task: Task, node: Node) -> None:
     ON_JOIN.set(lambda election: joined.add(election._key()))
     clock = asyncio.get_running_loop().time
     delay = RESTART_DELAY_MIN
+
     while True:
         started = clock()
+        ATTEMPT.set(Attempt(asyncio.current_task(), started))
         try:
             await task(node)
         except Exception as error:
@@ -79,6 +82,7 @@ async def _run(task: Task, node: Node) -> None:
             _log.exception("lifespan task failed, and restarts in %g s: %r", delay, task)
         else:
             return
+
         _step_down(joined)
         await asyncio.sleep(delay)
         delay = min(2 * delay, RESTART_DELAY_MAX)

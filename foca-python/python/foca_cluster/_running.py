@@ -16,13 +16,17 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from . import _native
+from ._callback import Callback
 from ._members import Change, Member
 from ._messages import addr_of
 from ._ring import Ring
+from ._scheduler import Scheduler, finish_all
+from ._server import Server
 from ._waiting import wait, wait_until_readable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from asyncio import AbstractEventLoop
+    from collections.abc import Callable, Iterable, Iterator
     from multiprocessing.util import Finalize
     from os import PathLike
 
@@ -158,6 +162,8 @@ class RunningNode:
     def __init__(self, native: _native.Node) -> None:
         """Wrap a native node."""
         self._native = native
+        self._scheduler = Scheduler(native)
+        self._server: Server | None = None
         # A node that is dropped without `leave` still leaves gracefully.
         weakref.finalize(self, native.begin_leave, LEAVE_TIMEOUT).atexit = False
 
@@ -325,6 +331,30 @@ class RunningNode:
         """
         self._native.send_event(name, payload)
 
+    def serve(self, handler: Callable[[_native.Query], object]) -> None:
+        """Respond to queries with the result of ``handler(query)``, until the node has left.
+
+        Call this right after ``join``. It returns at once, and another call replaces the handler.
+        The result is ``bytes``, ``str`` or ``None``. An exception is logged and fails only its
+        query, whose sender gets the ``repr``. A query that is open when the node has left fails.
+
+        Up to 32 calls run at a time. A plain function runs in threads. One that hangs delays
+        neither the leave nor the exit, but keeps its thread, and a warning is logged if all hang.
+        An async function is cancelled at the query's timeout. It runs in the current event loop,
+        or with ``blocking`` in a new one for each call.
+
+        Raises:
+            TypeError: if ``handler`` does not take one argument, or is async under gevent.
+            EndedError: if the node has stopped.
+
+        """
+        callback = Callback(handler, self._event_loop())
+        self._check_running()
+        if self._server:
+            self._server.handler = callback
+        else:
+            self._server = Server(self, callback)
+
     def prometheus(self) -> str:
         """Return all counters and member states in the Prometheus text format.
 
@@ -333,12 +363,32 @@ class RunningNode:
         return self._native.prometheus()
 
     def stats(self) -> dict[str, float]:
-        """Return all counters by name."""
-        return dict(self._native.stats())
+        """Return all counters by name.
+
+        ``Election.every`` adds ``job_ticks_skipped``. ``serve`` adds ``serve_saturated``, which
+        counts how often all its threads were busy. ``prometheus`` has neither.
+        """
+        served = {"serve_saturated": self._server.saturated} if self._server else {}
+        return {**dict(self._native.stats()), **self._scheduler.stats(), **served}
 
     def __repr__(self) -> str:
         """Return the address for debugging."""
         return f"<foca_cluster node {self.addr}>"
+
+    def _event_loop(self) -> AbstractEventLoop | None:
+        """Return the loop for async jobs and handlers, or ``None`` if each call needs its own."""
+        return None
+
+    def _check_running(self) -> None:
+        """Raise ``EndedError`` if the node has stopped, or belongs to the parent process."""
+        # This gives the reason for a failure or a fork.
+        self._native.members()
+        if self._native.has_ended:
+            raise _native.EndedError(LEFT_MESSAGE)
+
+    def _begin_leave(self, timeout: float) -> None:
+        self._native.begin_leave(timeout)
+        self._scheduler.stop()
 
     def _sorted_if_measured(self, members: list[Candidate]) -> list[Candidate] | None:
         """Return the members, nearest first, or ``None`` while one is first being measured."""
@@ -390,10 +440,13 @@ def wait_until_stopped(native: _native.Node) -> None:
 
 @atexit.register
 def _leave_all() -> None:
-    for native in _running.copy():
-        native.begin_leave(LEAVE_TIMEOUT)
-    for native in _running.copy():
-        wait_until_stopped(native)
+    try:
+        finish_all()
+    finally:
+        for native in _running.copy():
+            native.begin_leave(LEAVE_TIMEOUT)
+        for native in _running.copy():
+            wait_until_stopped(native)
 
 
 def _leave_on_worker_exit() -> None:

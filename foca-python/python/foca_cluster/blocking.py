@@ -29,7 +29,7 @@ from ._running import (
     start,
     wait_until_stopped,
 )
-from ._waiting import wait
+from ._waiting import checked_timeout, wait
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -118,8 +118,17 @@ class Node(RunningNode):
 
         Return whether the peers acknowledged the flushed data and the leave notice was sent. A
         failed flush is also logged as a warning. The port is released on return.
+
+        Before ``timeout`` starts, it waits for running jobs; ``Election.every`` gives the total.
+        Interrupting that wait starts the leave at once.
         """
-        self._native.begin_leave(timeout)
+        try:
+            if self._scheduler.is_active:
+                checked_timeout(timeout)
+                self._scheduler.finish().result()
+        finally:
+            self._begin_leave(timeout)
+
         wait_until_stopped(self._native)
         return self._native.has_left_cleanly
 

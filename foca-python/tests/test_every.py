@@ -1,0 +1,210 @@
+"""``Election.every`` on real nodes. Its decisions are tested in ``test_schedule.py``."""
+
+import asyncio
+import queue
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import foca_cluster
+import pytest
+from conftest import Program
+from foca_cluster import _schedule, blocking
+
+OPTIONS: dict[str, Any] = {"profile": "local", "tags": {"role": "worker"}}
+ANY = "127.0.0.1:0"
+
+
+def test_failures_and_a_hang_do_not_stop_a_job(caplog: pytest.LogCaptureFixture) -> None:
+    calls: list[str] = []
+
+    def stops(tick: int) -> None:
+        calls.append("stops")
+        next(iter([]))
+
+    async def exits(tick: int) -> None:
+        calls.append("exits")
+        raise SystemExit
+
+    async def hangs(tick: int) -> None:
+        assert threading.current_thread() is threading.main_thread()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            calls.append("hangs")
+
+    async def main() -> None:
+        async with foca_cluster.join(ANY, **OPTIONS) as node:
+            election = node.election(role="worker")
+            for job in (stops, exits, hangs):
+                election.every(1, job, timeout=0.2)
+            while min(map(calls.count, ["stops", "exits", "hangs"])) < 2:  # noqa: ASYNC110
+                await asyncio.sleep(0.05)
+
+    asyncio.run(asyncio.wait_for(main(), 60))
+    for text in ("job stops failed", "StopIteration", "job exits failed", "job hangs timed out"):
+        assert text in caplog.text
+
+
+def test_leave_waits_for_a_run_unless_it_is_cancelled() -> None:
+    async def main() -> None:
+        ticks: asyncio.Queue[int] = asyncio.Queue()
+        node = foca_cluster.join(ANY, **OPTIONS)
+        election = node.election(role="worker")
+        election.every(1, lambda tick: asyncio.Event().wait(), timeout=600)
+        election.every(1, ticks.put, timeout=600)
+        await ticks.get()
+
+        leave = asyncio.create_task(node.leave())
+        since = time.time()
+        while await ticks.get() < since + 1:
+            pass
+        assert not leave.done()
+        assert node.stats()["job_ticks_skipped"] > 0
+        with pytest.raises(foca_cluster.EndedError, match="is leaving"):
+            election.every(1, print, timeout=1)
+
+        leave.cancel()
+        async for _ in node.watch():
+            pass
+
+    asyncio.run(asyncio.wait_for(main(), 60))
+
+
+def test_job_can_step_down_and_leave() -> None:
+    done: queue.Queue[str] = queue.Queue()
+    with (
+        blocking.join(ANY, **OPTIONS) as first,
+        blocking.join(ANY, seeds=[first.addr], **OPTIONS) as second,
+    ):
+        # Whichever leads first, both must get their turn.
+        def step_down(tick: int) -> None:
+            election.step_down()
+            done.put("stepped down")
+
+        async def leave(tick: int) -> None:
+            second.leave()
+            done.put("left")
+
+        election = first.election(role="worker")
+        election.every(1, step_down, timeout=600)
+        second.election(role="worker").every(1, leave, timeout=600)
+        seen = set()
+        while len(seen) < 2:
+            seen.add(done.get(timeout=60))
+
+
+def test_step_down_waits_until_followers_have_forgotten_the_tick(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(_schedule, "HOLD_FOR", 600)
+    ticks: queue.Queue[int] = queue.Queue()
+    # With `lan`, a short stall of a busy machine does not interrupt the leader.
+    with blocking.join(ANY, tags={"role": "worker"}) as node:
+        election = node.election(role="worker")
+        election.every(1, ticks.put, timeout=600)
+        ticks.get(timeout=60)
+        election.step_down()
+        leadership = election.leadership
+        node._scheduler.stop()
+    assert leadership
+
+
+def test_new_member_leaves_ticks_to_the_oldest_until_it_sees_a_leader() -> None:
+    with blocking.join(ANY, tags={"role": "worker"}) as old:
+        # Generations count milliseconds.
+        time.sleep(0.01)
+        with blocking.join(ANY, seeds=[old.addr], tags={"role": "worker"}) as new:
+            new.ready(timeout=60)
+            assert old.election(role="worker", quorum=3)._job_leader() is None
+            assert new.election(role="worker", quorum=3)._job_leader() == old.addr
+
+
+def test_restarted_lifespan_task_replaces_its_jobs() -> None:
+    async def main() -> None:
+        runs: asyncio.Queue[tuple[int, str, int]] = asyncio.Queue()
+        attempts = iter([1, 2])
+
+        async def work(node: foca_cluster.Node) -> None:
+            attempt = next(attempts)
+            election = node.election(role="worker")
+            election.every(1, lambda tick: runs.put((tick, "a", attempt)), timeout=60)
+            election.every(1, lambda tick: runs.put((tick, "b", attempt)), timeout=60)
+            if attempt == 1:
+                raise ConnectionError
+
+        seen = []
+        async with foca_cluster.lifespan(lambda: foca_cluster.join(ANY, **OPTIONS), work)(None):
+            while {name for _, name, attempt in seen if attempt == 2} != {"a", "b"}:
+                seen.append(await runs.get())
+        seen += [runs.get_nowait() for _ in range(runs.qsize())]
+        assert len({run[:2] for run in seen}) == len(seen)
+
+    asyncio.run(asyncio.wait_for(main(), 60))
+
+
+SERVICE = """
+import threading
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+node = blocking.join("127.0.0.1:0", profile="local", tags={"role": "worker"})
+node.serve(lambda query: "finished")
+running, exiting = threading.Event(), threading.Event()
+
+def job(tick):
+    running.set()
+    exiting.wait()
+    time.sleep(0.3)
+    print(node.query(node.addr, "any", timeout=60).decode(), flush=True)
+
+election = node.election(role="worker")
+election.every(1, lambda tick: time.sleep(600), timeout=0.1)
+election.every(1, job, timeout=600)
+running.wait()
+
+# A child has no jobs to wait for.
+if not os.fork():
+    node.leave()
+    sys.exit()
+assert os.wait()[1] == 0
+
+try:
+    print("running", flush=True)
+    while True:
+        time.sleep(0.1)
+finally:
+    exiting.set()
+"""
+
+
+def test_exit_waits_for_a_run_but_not_for_a_hung_thread(python: Callable[..., Program]) -> None:
+    program = python(SERVICE)
+    assert program.stdout is not None
+    assert program.stdout.readline() == "running\n"
+    program.terminate()
+    assert program.stdout.readline() == "finished\n"
+    assert program.wait(timeout=60) == 0
+
+
+def generator(tick: int) -> Iterator[int]:
+    yield tick
+
+
+def test_invalid_arguments_are_rejected_at_once() -> None:
+    cases: list[Any] = [
+        (0, print, 1, ValueError, "period"),
+        (1.5, print, 1, ValueError, "whole"),
+        ("60", print, 1, TypeError, "period"),
+        (1, print, None, TypeError, "timeout"),
+        (1, print, float("nan"), ValueError, "timeout"),
+        (1, None, 1, TypeError, "one argument"),
+        (1, lambda: None, 1, TypeError, "one argument"),
+        (1, generator, 1, TypeError, "generator"),
+    ]
+    with blocking.join(ANY) as node:
+        election = node.election(role="worker")
+        for period, job, timeout, error, words in cases:
+            with pytest.raises(error, match=words):
+                election.every(period, job, timeout=timeout)
+    with pytest.raises(foca_cluster.EndedError, match="has left"):
+        election.every(1, print, timeout=1)
