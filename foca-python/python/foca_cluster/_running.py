@@ -81,6 +81,7 @@ def start(
     if name is not None and not isinstance(name, str):
         msg = f"name must be text, not {name!r}"
         raise TypeError(msg)
+
     if join_timeout is None:
         join_timeout = 1 if folder else 10
     native = _native.Node(
@@ -106,9 +107,12 @@ def start(
             "random_seed": secrets.randbits(64),
         }
     )
+
+    # Nodes that stopped without `leave` are still registered, and hold file descriptors.
     _running.add(native)
     _running.difference_update([other for other in _running.copy() if other.has_ended])
     _leave_on_worker_exit()
+
     try:
         threading.Thread(target=_forward_logs, args=(native.log,), daemon=True).start()
     except RuntimeError:
