@@ -219,7 +219,7 @@ pub(crate) fn typo_warning<I: Addressable>(filters: &[Filter], view: &View<I>) -
         bytes <= PATTERNS_BYTES_MAX
     };
     let checked = filters.iter().take(CHECKED_FILTERS_MAX).take_while(fits);
-    let members = Vec::from_iter(view.roster());
+    let members: Vec<_> = view.roster().collect();
     let tags = members.iter().map(|member| member.iter_tags());
     checked
         .filter_map(|filter| check_filter(filter, tags.clone(), SimilarValues::Skip))

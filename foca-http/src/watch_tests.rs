@@ -69,7 +69,10 @@ fn new_events(stream: &mut Body) -> Vec<Value> {
 fn new_types(stream: &mut Body) -> String {
     let events = new_events(stream);
     let types = events.iter().filter_map(|event| event["event"].as_str());
-    Vec::from_iter(types.filter(|name| !["silent", "suspect"].contains(name))).join(" ")
+    types
+        .filter(|name| !["silent", "suspect"].contains(name))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 impl Cluster {

@@ -146,7 +146,11 @@ fn new_secret_keeps_the_replay_cache_and_the_usage_of_its_keys() {
         assert_eq!(node.set_secret(NOW, secret), Ok(()));
         assert_eq!(node.handle_datagram(NOW, &old), Err(Reject::Replayed));
     }
-    let usage = Vec::from_iter(node.keys(NOW).iter().map(|key| (key.id, key.accepted)));
+    let usage: Vec<_> = node
+        .keys(NOW)
+        .iter()
+        .map(|key| (key.id, key.accepted))
+        .collect();
     assert_eq!(usage, [(KeyId::of(&new), 0), (KeyId::of(&old), 1)]);
 }
 

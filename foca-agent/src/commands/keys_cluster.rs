@@ -346,7 +346,7 @@ mod tests {
             ("", "the step is unknown", false),
         ] {
             let all: Vec<Keys> = cluster.split_whitespace().map(keys).collect();
-            let progress = progress(&Vec::from_iter(&all));
+            let progress = progress(&all.iter().collect::<Vec<_>>());
             assert!(
                 progress.summary.starts_with(summary),
                 "{cluster}: {}",

@@ -127,7 +127,7 @@ fn describe(entry: &Entry) -> String {
             let labels = members
                 .iter()
                 .map(|(id, name)| with_name(id.socket_addr(), name));
-            let labels = Vec::from_iter(labels).join(", ");
+            let labels = labels.collect::<Vec<_>>().join(", ");
             format!("forgot {}", one_line(labels.as_bytes()))
         } else {
             format!("{name} {}", one_line(&payload))

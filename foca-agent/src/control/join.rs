@@ -136,7 +136,9 @@ mod tests {
     #[tokio::test]
     async fn seeds_are_limited() {
         let handle = alone();
-        let seeds = Vec::from_iter((0..=SEEDS_MAX).map(|number| format!("seed{number}:1")));
+        let seeds: Vec<_> = (0..=SEEDS_MAX)
+            .map(|number| format!("seed{number}:1"))
+            .collect();
         assert!(check_count(&handle, &seeds[1..]).is_ok());
         assert!(check_count(&handle, &seeds).is_err());
     }

@@ -69,7 +69,7 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
     let (members, common) = query.select_targets(&handle.view())?;
     let body = if query.dry_run {
         let lines = members.iter().flat_map(|member| common.line(member, None));
-        Body::from(Vec::from_iter(lines))
+        Body::from(lines.collect::<Vec<_>>())
     } else {
         let is_status = query.name == crate::peer_api::status::STATUS;
         let responses = ResponseStream {
@@ -273,7 +273,7 @@ impl Outcome {
         let lines = text
             .split("\r\n")
             .map(|line| replace_controls(line, &['\n', '\t']));
-        let answer = Vec::from_iter(lines).join("\r\n");
+        let answer = lines.collect::<Vec<_>>().join("\r\n");
         Self::Response {
             code,
             answer_base64: (answer.as_bytes() != stdout).then(|| Base64::encode_string(stdout)),

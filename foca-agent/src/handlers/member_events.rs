@@ -153,7 +153,7 @@ fn events(handler: &Handler, update: &Update, joined: &mut LastJoined) -> Vec<Me
         .into_iter()
         .filter_map(tag_update)
         .filter(|(_, member)| handler.subscribes_to(UPDATE) && handler.accepts(member));
-    let mut events = Vec::from_iter(filtered.into_iter().filter_map(membership_event));
+    let mut events: Vec<_> = filtered.into_iter().filter_map(membership_event).collect();
     for (event, member) in updated {
         // The last tags of a crashed process can follow the join of its successor, and then the
         // handler has the old address again.
@@ -255,14 +255,19 @@ mod tests {
         let update = updates.try_next().unwrap();
         let handler = parse_handler("member-failed=true").unwrap();
         let events = events(&handler, &update, &mut LastJoined::default());
-        let lines = Vec::from_iter(events.iter().map(|(event, member)| (*event, line(member))));
+        let lines: Vec<_> = events
+            .iter()
+            .map(|(event, member)| (*event, line(member)))
+            .collect();
         let expected = "db3\t127.0.0.9\tdb\trole=db\n".to_owned();
         assert_eq!(lines, [("member-failed", expected)]);
         let changes = update.roster_changes(|_| true);
         let history = changes
             .iter()
             .flat_map(|change| foca_http::EventSink::History.events(change));
-        let history = Vec::from_iter(history.map(|(event, member)| (event, member.name())));
+        let history: Vec<_> = history
+            .map(|(event, member)| (event, member.name()))
+            .collect();
         assert_eq!(history, [("down", "db3")]);
     }
 }

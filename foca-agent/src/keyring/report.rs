@@ -55,7 +55,7 @@ impl KeyReporter {
 
     /// Records that a reload replaced the keys `before` with `after`.
     pub(crate) fn record_reload(&self, before: &[KeyUse], after: &[KeyUse]) {
-        let ids = |keys: &[KeyUse]| Vec::from_iter(keys.iter().filter_map(|key| key.id));
+        let ids = |keys: &[KeyUse]| keys.iter().filter_map(|key| key.id).collect::<Vec<_>>();
         let before = ids(before);
         let after = ids(after);
         let added = after.iter().find(|id| !before.contains(id));

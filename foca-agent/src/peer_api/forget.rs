@@ -161,7 +161,13 @@ mod tests {
                 [("name", format!("worker-{n:057}"))]
             ));
         }
-        let departed = || Vec::from_iter(handle.view().roster().filter(|member| !member.is_me));
+        let departed = || {
+            handle
+                .view()
+                .roster()
+                .filter(|member| !member.is_me)
+                .collect::<Vec<_>>()
+        };
         let single = member_events(&departed()[..1]);
         assert_eq!(
             forgotten(&single[1].name, &single[1].payload),

@@ -32,7 +32,13 @@ async fn forget_sends_the_documented_events() {
     let handle = started(|config| config.retain_departed(Duration::from_secs(600)));
     let id = NodeId::new(([10, 0, 0, 2], 7_946).into(), 1_800_000_000_250);
     assert!(handle.remember(&id, SystemTime::now(), [("name", "db2")]));
-    let departed = || Vec::from_iter(handle.view().roster().filter(|member| !member.is_me));
+    let departed = || {
+        handle
+            .view()
+            .roster()
+            .filter(|member| !member.is_me)
+            .collect::<Vec<_>>()
+    };
     let events = ["_forget_members", "_forget"].map(|name| NamedEvent::new(name, example(name)));
     assert_eq!(member_events(&departed()), events);
 

@@ -207,9 +207,11 @@ impl State {
 /// together.
 fn sample_peers(view: &View) -> Vec<Arc<MemberView>> {
     let is_peer = |member: &Arc<MemberView>| member.state.is_active() && !member.is_me;
-    let peers = Vec::from_iter(view.roster().filter(is_peer));
+    let peers: Vec<_> = view.roster().filter(is_peer).collect();
     let len = peers.len().min(MEMBERS_MAX);
-    Vec::from_iter((0..len).map(|index| Arc::clone(&peers[index * peers.len() / len])))
+    (0..len)
+        .map(|index| Arc::clone(&peers[index * peers.len() / len]))
+        .collect()
 }
 
 impl Active {
@@ -363,7 +365,7 @@ mod tests {
         handle.set_tags(tags).unwrap();
         let view = handle.wait_until(|view| view.me().is_some_and(|me| me.name() == "db3"));
         let saved = Active::from_member(view.await.unwrap().me().unwrap());
-        assert_eq!(Vec::from_iter(saved.tags.values()), ["db3"]);
+        assert_eq!(saved.tags.values().collect::<Vec<_>>(), ["db3"]);
         assert!(STATE_TAGS_OMITTED.get() > 0);
     }
 
@@ -372,7 +374,10 @@ mod tests {
         for (size, expected) in [(0, 0), (64, 64), (65, 64), (1_000, 64)] {
             let ids = (0..size).map(|port| NodeId::new(([10, 0, 0, 1], port).into(), 1));
             let sample = sample_peers(&View::from_iter(ids));
-            let mut ports = Vec::from_iter(sample.iter().map(|peer| peer.id.socket_addr().port()));
+            let mut ports: Vec<_> = sample
+                .iter()
+                .map(|peer| peer.id.socket_addr().port())
+                .collect();
             ports.dedup();
             assert_eq!(ports.len(), expected);
             assert!(ports.last().is_none_or(|last| *last > size / 10 * 9));

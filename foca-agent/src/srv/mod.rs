@@ -152,7 +152,9 @@ fn look_up(records: &[Record], indices: &BTreeSet<usize>) -> io::Result<mpsc::Re
     let (sender, receiver) = mpsc::channel();
     for first in 0..indices.len().min(LOOKUPS_MAX) {
         let share = indices.iter().skip(first).step_by(LOOKUPS_MAX);
-        let targets = Vec::from_iter(share.map(|index| (*index, records[*index].target.clone())));
+        let targets: Vec<_> = share
+            .map(|index| (*index, records[*index].target.clone()))
+            .collect();
         let sender = sender.clone();
         thread::Builder::new().spawn(move || {
             targets.into_iter().try_for_each(|(index, target)| {

@@ -103,7 +103,7 @@ fn seeds_are_a_fault_only_while_no_configured_one_resolves() {
     let cluster = TestCluster::new("unresolved");
     let start = |seeds: &str| {
         let line = format!("--http 127.0.0.1:0 {seeds}");
-        let arguments = Vec::from_iter(line.split_whitespace());
+        let arguments: Vec<_> = line.split_whitespace().collect();
         cluster.start_at("a", "127.0.0.1:8000", &arguments)
     };
     let missing = "seed gone.test:7946 has no address";

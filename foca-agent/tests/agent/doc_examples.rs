@@ -53,7 +53,7 @@ fn default_config_is_valid_with_all_its_examples() {
         Some(example) if !example.starts_with(' ') => example,
         Some(_) | None => line,
     });
-    let uncommented = Vec::from_iter(uncommented).join("\n");
+    let uncommented = uncommented.collect::<Vec<_>>().join("\n");
     for text in [text, uncommented] {
         fs::write(directory.join("agent.toml"), text).expect("a file");
         let mut check = command(&["run", "127.0.0.1:7946", "-i", "127.0.0.1", "--check"]);

@@ -114,7 +114,7 @@ impl Balancer {
 
     fn list(&self) -> Vec<String> {
         let list = fs::read_to_string(self.files.join("list")).expect("the list");
-        let mut lines = Vec::from_iter(list.lines().map(str::to_owned));
+        let mut lines: Vec<_> = list.lines().map(str::to_owned).collect();
         lines.sort();
         lines
     }
@@ -131,7 +131,7 @@ impl Balancer {
             .clone()
             .map(|server| &server.agent)
             .chain([&self.agent]);
-        let mut active = Vec::from_iter(active.map(|agent| agent.addr));
+        let mut active: Vec<_> = active.map(|agent| agent.addr).collect();
         active.sort();
         wait_until(SETTLE_TIMEOUT, "the crashes are detected", || {
             let file = self.agent.file();

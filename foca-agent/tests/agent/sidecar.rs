@@ -56,7 +56,10 @@ impl Follower {
         wait_until(TIMEOUT, &format!("the list is {expected:?}"), || {
             let list: Value = serde_json::from_slice(&fs::read(&self.file).ok()?).expect("JSON");
             let members = list["members"].as_array().expect("a list");
-            let mut names = Vec::from_iter(members.iter().filter_map(|it| it["name"].as_str()));
+            let mut names: Vec<_> = members
+                .iter()
+                .filter_map(|it| it["name"].as_str())
+                .collect();
             names.sort_unstable();
             (names == expected).then_some(())
         });
@@ -100,7 +103,7 @@ fn recipe_publishes_follows_sends_and_drains() {
     let results = lines
         .iter()
         .map(|it| json!([it["of"], it["code"], it["answer"]]));
-    assert_eq!(Vec::from_iter(results), vec![json!([2, 0, "0.7\n"]); 2]);
+    assert_eq!(results.collect::<Vec<_>>(), vec![json!([2, 0, "0.7\n"]); 2]);
     assert!(succeeded);
 
     assert!(call(&web1_socket, "drain").0);

@@ -181,7 +181,7 @@ fn skipped_targets_cause_one_warning() {
         response.set_flags(PacketFlag::TRUNCATION);
         vec![encode(&response)]
     });
-    let records = Vec::from_iter((8000..8070).map(|port| ("seed.test", port)));
+    let records: Vec<_> = (8000..8070).map(|port| ("seed.test", port)).collect();
     serve_tcp("127.0.0.1", records.leak());
     let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
     // The joiner looks the name up twice: to detect its address, and to join.

@@ -235,7 +235,7 @@ fn taking_over_address_emits_member_down() {
                 node_with_members(config.clone(), [member(1, 0, Alive), member(9, 4, state)]);
             assert_eq!(node.set_identity(NOW, id_gen(9, 1)), Ok(()));
             let lost = state.is_active().then_some(Event::MemberDown(id(9)));
-            assert_eq!(drain_events(&mut node), Vec::from_iter(lost), "{state:?}");
+            assert_eq!(drain_events(&mut node), lost.as_slice(), "{state:?}");
         }
     }
 }

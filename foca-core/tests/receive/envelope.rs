@@ -117,7 +117,7 @@ fn stale_datagram_is_answered_but_not_applied() {
                 .into_iter()
                 .map(|(_, packet)| packet.header.message)
                 .collect();
-            assert_eq!(responses, Vec::from_iter(response.clone()), "{request:?}");
+            assert_eq!(responses, response.as_slice(), "{request:?}");
             assert_eq!(node.all_members().cloned().collect::<Vec<_>>(), known);
             assert_eq!((node.poll_event(), node.incarnation()), (None, 0));
             assert_eq!(node.stats().datagrams_old, 1);

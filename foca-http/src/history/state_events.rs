@@ -72,7 +72,11 @@ mod tests {
             (&unseen, "", "down"),
         ] {
             let events = [EventSink::History, EventSink::Log].map(|sink| {
-                Vec::from_iter(sink.events(change).iter().map(|(event, _)| *event)).join(" ")
+                sink.events(change)
+                    .iter()
+                    .map(|(event, _)| *event)
+                    .collect::<Vec<_>>()
+                    .join(" ")
             });
             assert_eq!(events, [history, log]);
         }

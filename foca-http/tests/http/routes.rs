@@ -431,11 +431,10 @@ fn targets_list_a_reused_address_once() {
     let db = cluster.join(&[("name", "db3"), ("role", "app")]);
     let names_of = |response: &TestResponse| {
         let groups = response.json().as_array().expect("a list").clone();
-        Vec::from_iter(
-            groups
-                .iter()
-                .map(|group| group["labels"]["__meta_foca_name"].clone()),
-        )
+        groups
+            .iter()
+            .map(|group| group["labels"]["__meta_foca_name"].clone())
+            .collect::<Vec<_>>()
     };
     let path = "/v1/targets?port=9100&tag=role=app";
     cluster.wait(path, |response| {

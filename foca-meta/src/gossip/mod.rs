@@ -201,7 +201,7 @@ impl<I: Identity> Replica<I> {
         }
         if self.gossip.due <= now {
             let targets = self.gossip.draw_targets(store, foca).into_iter();
-            let targets = Vec::from_iter(targets.map(|id| to_peer(id, store, foca.codec())));
+            let targets: Vec<_> = targets.map(|id| to_peer(id, store, foca.codec())).collect();
             if !targets.is_empty() {
                 if self.gossip.run_round(now, &targets, store, random, outbox) {
                     // No later change is about to repair what gossip has missed.

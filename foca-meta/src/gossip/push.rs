@@ -134,7 +134,7 @@ impl Gossip {
         self.due = Instant::MAX;
         let successor = foca.ring_successor(self.successor.into(), |id| is_relay(id, store, foca));
         self.successor = (self.successor + 1) % GOSSIP_ROUNDS;
-        let mut targets = Vec::from_iter(successor.cloned());
+        let mut targets: Vec<_> = successor.into_iter().cloned().collect();
         for _ in targets.len()..FANOUT {
             targets.extend(foca.draw_extended().filter(|id| !targets.contains(id)));
         }

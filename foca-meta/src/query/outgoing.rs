@@ -354,7 +354,7 @@ impl<I: Identity> OutgoingQueries<I> {
         let queries = self.pending.values();
         let due =
             queries.filter(|query| query.to.id.addr() == addr && query.state != State::Waiting);
-        for id in Vec::from_iter(due.map(|query| query.ticket.id)) {
+        for id in due.map(|query| query.ticket.id).collect::<Vec<_>>() {
             self.schedule(id, now);
         }
     }
@@ -429,10 +429,11 @@ mod tests {
 
     /// Transmits the queries that are due, and returns their IDs and numbers.
     fn transmit(queries: &mut Queries, millis: u64) -> Vec<(u32, u32)> {
-        Vec::from_iter(from_fn(|| {
+        from_fn(|| {
             let id = queries.next_due(at(millis))?;
             Some((id, queries.on_transmit(at(millis), id)?.0))
-        }))
+        })
+        .collect()
     }
 
     /// Returns queries of which the peer has accepted 32.
@@ -570,7 +571,10 @@ mod tests {
         }
         let other = [(); 10].map(|()| add(&mut queries, "other", 600));
         (0..4).for_each(|id| assert!(queries.cancel(id)));
-        let sent = Vec::from_iter(transmit(&mut queries, 1).iter().map(|(id, _)| *id));
+        let sent: Vec<_> = transmit(&mut queries, 1)
+            .iter()
+            .map(|(id, _)| *id)
+            .collect();
         assert_eq!(sent, [refused[0], other[0], refused[1], other[1]]);
     }
 
@@ -623,8 +627,11 @@ mod tests {
         let refused = add(&mut queries, "job", 60);
         transmit(&mut queries, 0);
         queries.on_status(refused, State::Refused);
-        let lanes = [("long", 100), ("short", 10)]
-            .map(|(name, len)| Vec::from_iter((0..len).map(|_| add(&mut queries, name, 60))));
+        let lanes = [("long", 100), ("short", 10)].map(|(name, len)| {
+            (0..len)
+                .map(|_| add(&mut queries, name, 60))
+                .collect::<Vec<_>>()
+        });
         queries.cancel(refused);
         let turns = (1..=10).map(|millis| {
             let [(id, _)] = transmit(&mut queries, millis)[..] else {

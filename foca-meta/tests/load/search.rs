@@ -125,7 +125,7 @@ impl Workload {
             // Replicas of one service have the same streams.
             let distinct = pick(random, &[1, count.min(3)]);
             let distinct = (0..distinct).map(|_| draw_caller(random, variant, count));
-            let callers = Vec::from_iter(distinct).into_iter().cycle();
+            let callers = distinct.collect::<Vec<_>>().into_iter().cycle();
             let workload = Self {
                 seed,
                 round_trip_millis,

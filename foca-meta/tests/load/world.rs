@@ -131,7 +131,11 @@ impl Period {
 
     /// Checks that each caller got at least two thirds of what any other did.
     pub(crate) fn assert_fair(&self) {
-        let mut answered = Vec::from_iter(self.callers().iter().map(|caller| caller.answered));
+        let mut answered: Vec<_> = self
+            .callers()
+            .iter()
+            .map(|caller| caller.answered)
+            .collect();
         answered.sort_unstable();
         let (least, most) = (answered[0], answered[answered.len() - 1]);
         assert!(least > 0 && least * 3 / 2 >= most, "{answered:?}");

@@ -703,7 +703,7 @@ fn first_query_to_an_unknown_peer_needs_no_probe_even_after_a_loss() {
     let mut network = members(100, 19, Link::default());
     let host = network.machine(&addr(0)).expect("a member");
     let is_unknown = |n: &u16| host.foca.is_extended(&member(*n, 1)).is_none();
-    let unknown = Vec::from_iter((1..100).filter(is_unknown).take(10));
+    let unknown: Vec<_> = (1..100).filter(is_unknown).take(10).collect();
     assert_eq!(unknown.len(), 10);
     for (to, is_lost) in unknown.into_iter().zip([false, true].into_iter().cycle()) {
         network.partition(move |from, _| is_lost && *from == addr(0));

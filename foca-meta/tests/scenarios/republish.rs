@@ -40,7 +40,7 @@ fn keep_reporting(network: &mut Hosts, duration: Duration) -> Vec<u128> {
 fn wrong_digests_are_superseded_at_once_then_with_a_doubling_delay_and_forever() {
     let mut network = cluster(2, 1);
     let rises = keep_reporting(&mut network, seconds(2_500));
-    let delays = Vec::from_iter(rises.windows(2).map(|pair| pair[1] - pair[0]));
+    let delays: Vec<_> = rises.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert_eq!(rises[0], 0);
     let expected = [
         6, 12, 24, 48, 96, 192, 384, 768, 1_536, 3_072, 6_144, 6_144, 6_144,

@@ -41,7 +41,7 @@ impl Selector {
         let Err(AddressError::Ambiguous(candidates)) = &outcome else {
             return outcome;
         };
-        let mut ips = Vec::from_iter(candidates.iter().map(|addr| addr.ip));
+        let mut ips: Vec<_> = candidates.iter().map(|addr| addr.ip).collect();
         if let Some(ip) = family.filter(|ip| ips.contains(ip)) {
             return Ok(ip);
         }

@@ -221,7 +221,7 @@ impl Secret {
                 "INSECURE: line {number} of {source} is {PEM_REMEDY}"
             )];
         }
-        let entries = Vec::from_iter(self.entries());
+        let entries: Vec<_> = self.entries().collect();
         if let [(_, line)] = entries[..]
             && is_json_list(line)
         {

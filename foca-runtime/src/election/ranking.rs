@@ -241,7 +241,7 @@ impl<I: Addressable> Standings<I> {
                 records.is_passed_over(*position, quorum, is_witness)
                     || is_running && self.demoted_newcomers.contains(&position.addr)
             });
-        let passed_over = Vec::from_iter(passed_over);
+        let passed_over: Vec<_> = passed_over.collect();
         let first = candidates.get(passed_over.len());
         let reachable = candidates
             .iter()

@@ -144,14 +144,20 @@ where
         members: impl IntoIterator<Item = (I, impl IntoIterator<Item = (K, V)>)>,
     ) {
         // The iterator is application code, so run it outside the node lock.
-        let members = Vec::from_iter(members.into_iter().map(|(id, tags)| (id, encode(tags))));
+        let members: Vec<_> = members
+            .into_iter()
+            .map(|(id, tags)| (id, encode(tags)))
+            .collect();
         self.shared().command(|state, now| {
             let engine = &mut state.engine;
             let own = engine.node.identity().clone();
-            let mut members = Vec::from_iter(members.into_iter().map(|(id, value)| {
-                let member = MemberView::new(id, State::Alive, false);
-                Arc::new(member.with_meta(value.as_ref(), engine.node.meta_decoder()))
-            }));
+            let mut members: Vec<_> = members
+                .into_iter()
+                .map(|(id, value)| {
+                    let member = MemberView::new(id, State::Alive, false);
+                    Arc::new(member.with_meta(value.as_ref(), engine.node.meta_decoder()))
+                })
+                .collect();
             let publisher = engine.start_view();
             for (first_start, saved) in outages {
                 let awaited = members.extract_if(.., |member| saved.contains(&member.id));

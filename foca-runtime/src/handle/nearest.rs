@@ -41,15 +41,18 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         members: impl IntoIterator<Item = M>,
     ) -> impl Future<Output = Vec<M>> {
         // Outside the future, which a filter's closure would keep from being `Send`.
-        let members = Vec::from_iter(members);
+        let members: Vec<_> = members.into_iter().collect();
         async move {
-            let ids = Vec::from_iter(members.iter().map(|member| member.borrow().id.clone()));
+            let ids: Vec<_> = members
+                .iter()
+                .map(|member| member.borrow().id.clone())
+                .collect();
             self.start_measuring(&ids);
             self.until_measured(&ids).await;
             let mut state = self.shared().lock();
             let Engine { rtts, node, .. } = &mut state.engine;
             let distances = ids.iter().map(|id| rtts.look_up(id, node));
-            let mut ranked = Vec::from_iter(distances.zip(members));
+            let mut ranked: Vec<_> = distances.zip(members).collect();
             let seed = rtts.draw_seed();
             drop(state);
             sort(&mut ranked, seed);

@@ -134,7 +134,10 @@ impl<A: Clone + Ord> SeedSchedule<A> {
     pub(crate) fn on_departed(&mut self, now: Instant, addr: &A, config: &Config) {
         let given = self.addrs.iter().filter(|seed| !self.saved.contains(seed));
         let seeds = given.chain(self.names.values().flat_map(|name| &name.addrs));
-        let seeds = Vec::from_iter(seeds.filter(|seed| self.resolve(seed) == addr).cloned());
+        let seeds: Vec<_> = seeds
+            .filter(|seed| self.resolve(seed) == addr)
+            .cloned()
+            .collect();
         if !seeds.is_empty() {
             self.unresponsive.extend(seeds);
             self.attempts = 0;

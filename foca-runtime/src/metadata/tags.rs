@@ -77,7 +77,10 @@ impl LocalMetadata {
             tags = decode_exact(&self.typed).unwrap_or_default();
         }
         let election = self.election.as_deref().map(|record| (ELECTION, record));
-        join(&self.typed, &Vec::from_iter(pairs(&tags).chain(election)))
+        join(
+            &self.typed,
+            &pairs(&tags).chain(election).collect::<Vec<_>>(),
+        )
     }
 }
 

@@ -154,7 +154,8 @@ impl<I: Identity> Departed<I> {
             expected.on_identified(member);
         }
         let is_witnessed = |expected: &mut Expected<I>| expected.is_witness(&member.id);
-        for expected in Vec::from_iter(self.expected.extract_if(.., is_witnessed)) {
+        let witnessed: Vec<_> = self.expected.extract_if(.., is_witnessed).collect();
+        for expected in witnessed {
             self.remove_if(|missing| expected.saved.contains(&missing.id));
         }
     }

@@ -257,7 +257,8 @@ impl<I: Addressable> Publisher<I> {
     /// Lists the expected members that are overdue as down.
     fn list_missing<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
         let outages = self.departed.expected.iter_mut();
-        for saved in Vec::from_iter(outages.flat_map(|it| it.take_overdue(node.now()))) {
+        let overdue: Vec<_> = outages.flat_map(|it| it.take_overdue(node.now())).collect();
+        for saved in overdue {
             let addr = saved.id.addr();
             // A tombstone shows that a peer saw the departure, and the member may have been
             // forgotten since.

@@ -304,7 +304,9 @@ impl<I: Identity> UnnamedRing<I> {
 
     fn update(&mut self, diff: &Diff, selected: &[&Entry<I>]) {
         let descending = diff.removed.iter().rev();
-        let removed = Vec::from_iter(descending.map(|index| self.members.remove(*index)));
+        let removed: Vec<_> = descending
+            .map(|index| self.members.remove(*index))
+            .collect();
         let mut added = Vec::new();
         for &index in &diff.added {
             self.members.insert(index, Arc::clone(selected[index]));

@@ -135,7 +135,9 @@ fn names_are_stable_during_a_restart() {
     net.run(&mut [&mut first, &mut second], 20 * SECOND);
     let view = handle.view();
     assert_eq!(
-        Vec::from_iter(view.all().map(|member| member.name().to_owned())),
+        view.all()
+            .map(|member| member.name().to_owned())
+            .collect::<Vec<_>>(),
         ["a", "", "b"]
     );
 }

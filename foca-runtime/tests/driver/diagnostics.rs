@@ -226,7 +226,7 @@ fn malformed_extension_datagrams_are_logged_with_their_sender() {
     let lines = text.lines();
     let reasons = lines.filter_map(|line| Some(line.split_once("datagrams were rejected; ")?.1));
     assert_eq!(
-        Vec::from_iter(reasons),
+        reasons.collect::<Vec<_>>(),
         [
             "1 was undecodable, from 10.0.0.1:7001",
             "2 were undecodable, the last one from 10.0.0.1:7001"

@@ -70,7 +70,8 @@ impl Workers {
     }
 
     fn run(&mut self, time: Duration) {
-        self.net.run(&mut Vec::from_iter(&mut self.members), time);
+        self.net
+            .run(&mut self.members.iter_mut().collect::<Vec<_>>(), time);
     }
 
     /// Returns the index and fencing token of each worker that believes it leads.
@@ -130,7 +131,7 @@ fn leader_keeps_its_rank_through_a_tolerated_pause_only() {
     // Pauses the leader, and returns the number of seconds until its successor leads.
     let pause = |workers: &mut Workers, seconds| {
         (1..=seconds).find(|_| {
-            let mut running = Vec::from_iter(&mut workers.members[1..]);
+            let mut running: Vec<_> = workers.members[1..].iter_mut().collect();
             workers.net.run(&mut running, SECOND);
             running[0].handle.leading(is_worker).is_some()
         })
@@ -284,7 +285,7 @@ fn leader_is_demoted_soon_after_most_members_have_crashed() {
     let mut workers = Workers::start(7);
     workers.members.truncate(3);
     workers.run(20 * SECOND);
-    let others = &mut Vec::from_iter(&mut workers.members[1..]);
+    let others = &mut workers.members[1..].iter_mut().collect::<Vec<_>>();
     workers.net.run(others, 15 * SECOND);
     workers.run(15 * SECOND);
     assert_eq!(workers.leader().0, 1);
@@ -297,7 +298,7 @@ fn leader_is_demoted_soon_after_most_members_have_crashed() {
 fn minority_does_not_demote_the_majority_when_it_returns() {
     for (count, minority) in [(3, &[2][..]), (5, &[3, 4])] {
         let mut workers = Workers::start(count);
-        let majority = Vec::from_iter(0..minority[0]);
+        let majority: Vec<_> = (0..minority[0]).collect();
         let set_role = |workers: &mut Workers, role, time| {
             for n in minority {
                 let member = &workers.members[usize::from(*n)];
@@ -325,7 +326,7 @@ fn minority_does_not_demote_the_majority_when_it_returns() {
 fn majority_that_pauses_together_keeps_its_seniority() {
     for (count, paused) in [(3, 2), (5, 3), (7, 5)] {
         let mut workers = Workers::start(count);
-        let survivors = &mut Vec::from_iter(&mut workers.members[paused..]);
+        let survivors = &mut workers.members[paused..].iter_mut().collect::<Vec<_>>();
         workers.net.run(survivors, 50 * SECOND);
         let interim = workers.members[paused].handle.leading(is_worker).unwrap();
         workers.run(20 * SECOND);
@@ -370,7 +371,7 @@ fn leader_of_a_pair_yields_after_a_partition() {
 #[test]
 fn paused_leader_does_not_lead_when_it_resumes() {
     let mut workers = Workers::start(3);
-    let others = &mut Vec::from_iter(&mut workers.members[1..]);
+    let others = &mut workers.members[1..].iter_mut().collect::<Vec<_>>();
     workers.net.run(others, 15 * SECOND);
     for _ in 0..100 {
         workers.run(SECOND / 10);
@@ -430,7 +431,7 @@ fn leader_change_emits_no_membership_update() {
     assert_eq!(now_or_never(election.changed()), Some(Ok(())));
     let leader = election.leader().unwrap();
     assert_eq!(leader.id, workers.members[1].handle.identity());
-    assert_eq!(Vec::from_iter(leader.tags().keys()), ["role"]);
+    assert_eq!(leader.tags().keys().collect::<Vec<_>>(), ["role"]);
     assert!(updates.try_next().is_none());
 }
 
@@ -460,7 +461,7 @@ fn backlog_of_queries_neither_keeps_nor_costs_a_quorum() {
         let leader = workers.members[0].handle.clone();
         let to = workers.members[1].handle.identity();
         let send = |_| Box::pin(leader.query(&to, "get", b"", 600 * SECOND));
-        let mut backlog = Vec::from_iter((0..OUTGOING_QUERIES_MAX).map(send));
+        let mut backlog: Vec<_> = (0..OUTGOING_QUERIES_MAX).map(send).collect();
         for query in &mut backlog {
             assert!(now_or_never(query.as_mut()).is_none());
         }
@@ -581,7 +582,7 @@ fn newcomer_yields_to_a_leader_whose_earlier_record_it_has_seen() {
     // The leader's record says that it has yielded, until its driver publishes the next one.
     let leader = workers.leader();
     workers.add(EPOCH - 60_000);
-    let mut others = Vec::from_iter(&mut workers.members[1..]);
+    let mut others: Vec<_> = workers.members[1..].iter_mut().collect();
     workers.net.run(&mut others, SECOND);
     workers.run(6 * SECOND);
     assert_eq!(workers.leader(), leader);
@@ -597,7 +598,7 @@ fn newcomer_yields_to_a_leader_that_has_just_succeeded_itself() {
     // As above, but the token stays the same.
     let leader = workers.leader();
     workers.add(EPOCH - 60_000);
-    let mut others = Vec::from_iter(&mut workers.members[1..]);
+    let mut others: Vec<_> = workers.members[1..].iter_mut().collect();
     workers.net.run(&mut others, SECOND);
     workers.run(6 * SECOND);
     assert_eq!(workers.leader(), leader);
@@ -712,7 +713,7 @@ fn graceful_leaves_do_not_put_the_leader_in_a_minority() {
         workers.members[leaver].handle.leave();
         workers.run(SECOND);
     }
-    let others = &mut Vec::from_iter(&mut workers.members[1..]);
+    let others = &mut workers.members[1..].iter_mut().collect::<Vec<_>>();
     workers.net.run(others, 15 * SECOND);
     others[0].handle.leading(is_worker).unwrap();
     for _ in 0..100 {
@@ -730,7 +731,7 @@ fn former_leader_stops_when_it_sees_the_other_side_of_a_partition() {
     workers.run(40 * SECOND);
     assert_eq!((former.members_count(), workers.leaders().len()), (0, 2));
     workers.set_isolated(0, false);
-    let members = &mut Vec::from_iter(&mut workers.members);
+    let members = &mut workers.members.iter_mut().collect::<Vec<_>>();
     workers
         .net
         .run_until(members, 20 * SECOND, |_| former.members_count() > 0);
@@ -744,8 +745,8 @@ fn former_leader_stops_when_it_sees_the_other_side_of_a_partition() {
 fn briefly_isolated_follower_does_not_demote_the_leader() {
     let mut workers = Workers::start(12);
     let follower = workers.members[11].handle.clone();
-    workers.net.cut(&[11], &Vec::from_iter(0..11));
-    let members = &mut Vec::from_iter(&mut workers.members);
+    workers.net.cut(&[11], &(0..11).collect::<Vec<_>>());
+    let members = &mut workers.members.iter_mut().collect::<Vec<_>>();
     workers
         .net
         .run_until(members, 90 * SECOND, |_| follower.members_count() < 11);

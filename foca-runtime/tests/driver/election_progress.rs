@@ -63,7 +63,8 @@ impl Cluster {
     }
 
     fn run(&mut self, time: Duration) {
-        self.net.run(&mut Vec::from_iter(&mut self.members), time);
+        self.net
+            .run(&mut self.members.iter_mut().collect::<Vec<_>>(), time);
     }
 
     /// Makes probes and pings take longer than the handover delay.

@@ -27,14 +27,14 @@ fn start(net: &Net, config: &Config) -> Vec<Member> {
         assert!(!leads(&member));
         member
     };
-    let mut members = Vec::from_iter((0..3).map(start));
+    let mut members: Vec<_> = (0..3).map(start).collect();
     run(net, &mut members, 5 * SECOND);
     assert!(leads(&members[0]));
     members
 }
 
 fn run(net: &Net, members: &mut [Member], time: Duration) {
-    net.run(&mut Vec::from_iter(members), time);
+    net.run(&mut members.iter_mut().collect::<Vec<_>>(), time);
 }
 
 fn leads(member: &Member) -> bool {
@@ -114,8 +114,12 @@ fn candidacy_that_comes_with_a_large_change_waits_for_it_to_spread() {
     let elections = members[..3]
         .iter()
         .map(|member| member.handle.election(is_worker));
-    let elections = Vec::from_iter(elections);
-    let leaders = || Vec::from_iter((0..3).filter(|n| elections[*n].leadership().is_some()));
+    let elections: Vec<_> = elections.collect();
+    let leaders = || {
+        (0..3)
+            .filter(|n| elections[*n].leadership().is_some())
+            .collect::<Vec<_>>()
+    };
     let senior = members[0].handle.clone();
     let mut undrain = |shards: &str| {
         senior.set_tag("role", "drained").unwrap();

@@ -255,7 +255,7 @@ fn repeated_bursts_to_an_instant_handler_cause_no_warning() {
     let startup_log = log.text();
     for _ in 0..15 {
         let send = |_| Box::pin(caller.query(&to, "get", b"", 5 * SECOND));
-        let mut pending = Vec::from_iter((0..200).map(send));
+        let mut pending: Vec<_> = (0..200).map(send).collect();
         while !pending.is_empty() {
             net.run(&mut [&mut first, &mut second], SECOND / 1_000);
             while let Some(Some(query)) = now_or_never(incoming.next()) {

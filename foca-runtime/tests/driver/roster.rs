@@ -105,7 +105,9 @@ fn roster_reports_each_join_once_with_its_tags_despite_loss() {
     changes.sort();
     assert_eq!(
         changes,
-        Vec::from_iter((1..=30).map(|n| format!("Joined web{n:02}")))
+        (1..=30)
+            .map(|n| format!("Joined web{n:02}"))
+            .collect::<Vec<_>>()
     );
 }
 
@@ -325,9 +327,9 @@ fn ring_moves_no_key_during_a_restart() {
         let handle = observer.member.handle.clone();
         let own_keys = || {
             let ring = handle.view().ring(|_| true);
-            Vec::from_iter(
-                (0..40_u8).filter(|key| ring.owners([*key], 1).iter().any(|owner| owner.is_me)),
-            )
+            (0..40_u8)
+                .filter(|key| ring.owners([*key], 1).iter().any(|owner| owner.is_me))
+                .collect::<Vec<_>>()
         };
         let before = own_keys();
         let mut restarted = start(&net, n, 2, "web1");
@@ -386,7 +388,13 @@ fn retention_differs_for_members_that_failed_and_left() {
             .retain_left(20 * SECOND)
     });
     let handle = first.handle.clone();
-    let states = || Vec::from_iter(handle.view().gone().map(|member| member.state));
+    let states = || {
+        handle
+            .view()
+            .gone()
+            .map(|member| member.state)
+            .collect::<Vec<_>>()
+    };
     assert_eq!(states(), []);
     let mut leaver = start(&net, 2, 1, "web1");
     net.run(

@@ -59,8 +59,10 @@ impl Cluster {
     fn run(&mut self, time: Duration) {
         let members = self.members.iter_mut().enumerate();
         let running = members.filter(|(n, _)| !self.paused.contains(n));
-        self.net
-            .run(&mut Vec::from_iter(running.map(|(_, member)| member)), time);
+        self.net.run(
+            &mut running.map(|(_, member)| member).collect::<Vec<_>>(),
+            time,
+        );
     }
 
     fn leaders(&self) -> Vec<(char, usize)> {
@@ -69,7 +71,7 @@ impl Cluster {
             .iter()
             .filter(|(_, n, _)| !self.paused.contains(n));
         let leading = running.filter(|(.., election)| election.leadership().is_some());
-        let mut leaders = Vec::from_iter(leading.map(|(name, n, _)| (*name, *n)));
+        let mut leaders: Vec<_> = leading.map(|(name, n, _)| (*name, *n)).collect();
         leaders.sort_unstable();
         leaders
     }
@@ -252,13 +254,15 @@ fn elections_that_are_polled_in_turn_keep_their_own_candidates() {
         let mut leaders = Vec::new();
         for _ in 0..seconds {
             cluster.run(SECOND);
-            leaders = Vec::from_iter((0..3).filter(|n| {
-                let node = &cluster.members[*n].handle;
-                let is_running = !cluster.paused.contains(n);
-                let leads = is_running && node.leading(is_in('a')).is_some();
-                let _ = is_running && node.leading(is_in('b')).is_some();
-                leads
-            }));
+            leaders = (0..3)
+                .filter(|n| {
+                    let node = &cluster.members[*n].handle;
+                    let is_running = !cluster.paused.contains(n);
+                    let leads = is_running && node.leading(is_in('a')).is_some();
+                    let _ = is_running && node.leading(is_in('b')).is_some();
+                    leads
+                })
+                .collect();
         }
         leaders
     };
@@ -296,12 +300,16 @@ fn elections_that_are_polled_in_a_loop_keep_their_own_candidates() {
 fn leader_that_polls_in_a_loop_does_not_step_down_for_another_election() {
     let mut cluster = Cluster::start(&["js", "js", "s", "j", "j"], &[], Duration::ZERO);
     for second in 0..20 {
-        let leads = Vec::from_iter(cluster.members.iter().map(|member| {
-            ['j', 's'].map(|name| {
-                let election = member.handle.election(is_in(name)).quorum(2);
-                election.leadership().is_some()
+        let leads: Vec<_> = cluster
+            .members
+            .iter()
+            .map(|member| {
+                ['j', 's'].map(|name| {
+                    let election = member.handle.election(is_in(name)).quorum(2);
+                    election.leadership().is_some()
+                })
             })
-        }));
+            .collect();
         if second >= 4 {
             assert!(leads[0][0], "after {second} s");
             cluster.net.cut(&[0], &[1, 2]);
@@ -349,12 +357,16 @@ fn polling_without_a_quorum_does_not_stop_the_pings_of_one() {
         let mut leads = Vec::new();
         for _ in 0..5 {
             cluster.run(SECOND);
-            leads = Vec::from_iter(cluster.members.iter().map(|member| {
-                let term = member.handle.election(is_in('j')).quorum(2).leadership();
-                let _ = member.handle.leading(is_in('j'));
-                let _ = member.handle.election(is_in('j')).leader();
-                term.is_some()
-            }));
+            leads = cluster
+                .members
+                .iter()
+                .map(|member| {
+                    let term = member.handle.election(is_in('j')).quorum(2).leadership();
+                    let _ = member.handle.leading(is_in('j'));
+                    let _ = member.handle.election(is_in('j')).leader();
+                    term.is_some()
+                })
+                .collect();
         }
         assert_eq!(leads[0], expected);
         cluster.net.cut(&[0], &[1, 2]);

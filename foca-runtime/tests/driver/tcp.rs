@@ -395,7 +395,7 @@ fn late_dial_failures_are_counted_and_logged_once_a_minute() {
         a.run(Duration::from_secs(31));
     }
     let text = log.text();
-    let warnings = Vec::from_iter(text.lines().filter(|line| line.contains("WARN")));
+    let warnings: Vec<_> = text.lines().filter(|line| line.contains("WARN")).collect();
     assert_eq!(warnings.len(), 2, "{text}");
     assert!(warnings[0].ends_with("dials=1 to=10.0.0.1:1 error=permission denied"));
     assert!(warnings[1].ends_with("dials=2 to=10.0.0.1:2 error=address not available"));

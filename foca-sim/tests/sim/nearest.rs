@@ -106,7 +106,7 @@ impl Cluster {
     fn nearest(&mut self, from: u16, candidates: &[u16]) -> (Vec<u16>, Duration) {
         let handle = self.handle(from);
         let members = candidates.iter().map(|n| self.member(from, *n));
-        let members = Vec::from_iter(members);
+        let members: Vec<_> = members.collect();
         let mut future = pin!(handle.nearest(members));
         let woken = Arc::new(Woken::default());
         let waker = Waker::from(Arc::clone(&woken));
@@ -140,7 +140,7 @@ impl Cluster {
 
     /// Asserts that each member sorts all members correctly at its first attempt.
     fn check_orders(&mut self, places: Places, seed: u64) {
-        let all = Vec::from_iter(0..MEMBERS);
+        let all: Vec<_> = (0..MEMBERS).collect();
         for from in 0..MEMBERS {
             let (mut order, _) = self.nearest(from, &all);
             let is_sorted = order.is_sorted_by_key(|to| true_rtt(places, from, *to));

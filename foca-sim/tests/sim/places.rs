@@ -1,6 +1,8 @@
 //! Faults and access links select members by place.
 #![cfg(feature = "scenario")]
 
+use std::ops::Range;
+
 use foca_sim::scenario::Scenario;
 
 const REGIONS: &str = "\
@@ -30,26 +32,27 @@ fn lists(scenario: &Scenario) -> [Vec<usize>; 4] {
     ]
 }
 
+fn indices(range: Range<usize>) -> Vec<usize> {
+    range.collect()
+}
+
 #[test]
 fn places_become_indices() {
-    let expected = [4..6, 0..4, 4..6, 0..6].map(Vec::from_iter);
+    let expected = [4..6, 0..4, 4..6, 0..6].map(indices);
     assert_eq!(lists(&regions(&[])), expected);
 }
 
 #[test]
 fn indices_follow_each_change() {
     let larger = regions(&["nodes=9"]);
-    assert_eq!(lists(&larger), [6..9, 0..6, 6..9, 0..9].map(Vec::from_iter));
+    assert_eq!(lists(&larger), [6..9, 0..6, 6..9, 0..9].map(indices));
     let even = larger.with_changes(&["nodes=4", "network.places.0.share=1"]);
-    assert_eq!(
-        lists(&even.unwrap()),
-        [2..4, 0..2, 2..4, 0..4].map(Vec::from_iter)
-    );
+    assert_eq!(lists(&even.unwrap()), [2..4, 0..2, 2..4, 0..4].map(indices));
     let moved = regions(&[
         "faults.cut.members.place=us",
         "network.access.1.members=[5]",
     ]);
-    assert_eq!(lists(&moved), [0..4, 0..4, 4..6, 5..6].map(Vec::from_iter));
+    assert_eq!(lists(&moved), [0..4, 0..4, 4..6, 5..6].map(indices));
 }
 
 #[test]

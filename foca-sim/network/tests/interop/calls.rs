@@ -247,10 +247,10 @@ fn events_correspond_to_notifications() {
         let applied = published.apply_many([to_published(&update)].into_iter(), true, &mut runtime);
         applied.expect("an update");
         let notified = std::iter::from_fn(|| runtime.to_notify());
-        assert_eq!(Vec::from_iter(notified), notifications);
+        assert_eq!(notified.collect::<Vec<_>>(), notifications);
         node.merge(NOW, [update]);
         let polled = std::iter::from_fn(|| node.poll_event());
-        assert_eq!(Vec::from_iter(polled), events);
+        assert_eq!(polled.collect::<Vec<_>>(), events);
     }
     assert_eq!(node.incarnation(), 1);
 }
@@ -327,11 +327,11 @@ fn members_are_the_active_peers_and_all_members_adds_the_departed() {
         active.sort();
         assert_eq!(active, [id(1), id(2)]);
     }
-    let mut all = Vec::from_iter(pair.ours.all_members().map(to_published));
+    let mut all: Vec<_> = pair.ours.all_members().map(to_published).collect();
     all.sort_by_key(|member| *member.id());
     assert_eq!(all, records.each_ref().map(to_published));
     pair.published.act(NOW, |foca, _| {
-        let mut published = Vec::from_iter(foca.iter_membership_state().cloned());
+        let mut published: Vec<_> = foca.iter_membership_state().cloned().collect();
         published.sort_by_key(|member| *member.id());
         assert_eq!(published, all);
         Ok(())
@@ -461,7 +461,7 @@ fn later_version_replaces_only_the_broadcast_of_its_topic() {
         sent(node, NOW);
         node.handle_datagram(NOW, &encode(id(1), Message::Ping(7), &[]));
         let ack = sent(node, NOW).remove(0);
-        let mut items = Vec::from_iter(ack.rest.chunks(4).map(|item| &item[2..]));
+        let mut items: Vec<_> = ack.rest.chunks(4).map(|item| &item[2..]).collect();
         items.sort();
         assert_eq!(items, [[5, 2], [6, 1]]);
     }

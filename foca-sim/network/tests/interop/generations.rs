@@ -87,7 +87,7 @@ fn guide_rejoins_after_a_boot_with_a_slow_clock() {
             network.run_for(seconds(30));
         }
         let [seed, rebooted] = [0, 1].map(|n| network.machine(&addr(n)).expect("a member"));
-        let listed = Vec::from_iter(seed.members().map(|member| member.id));
+        let listed: Vec<_> = seed.members().map(|member| member.id).collect();
         assert_eq!(listed, [*rebooted.identity()], "{step:?}");
     }
 }

@@ -293,7 +293,10 @@ fn mixed_cluster_migrates() {
 #[test]
 fn guide_migrates_a_published_cluster() {
     let page = migration_guide();
-    let blocks = Vec::from_iter(page.split("```").filter_map(|b| b.strip_prefix("rust\n")));
+    let blocks: Vec<_> = page
+        .split("```")
+        .filter_map(|b| b.strip_prefix("rust\n"))
+        .collect();
     let [identity, filter, configuration] = blocks.try_into().expect("three examples");
     assert!(include_str!("reused_address.rs").contains(filter));
     assert!(include_str!("generations.rs").contains(identity));

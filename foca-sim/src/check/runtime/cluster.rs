@@ -232,7 +232,8 @@ impl<'a> Cluster<'a> {
     }
 
     fn join_elections(&mut self, host: u16) {
-        for index in Vec::from_iter(self.world.joined_by(host)) {
+        let joined: Vec<_> = self.world.joined_by(host).collect();
+        for index in joined {
             let quorum = self.world.elections[index].quorum;
             self.call(host, |process, node| {
                 let job = process.jobs.entry(index);

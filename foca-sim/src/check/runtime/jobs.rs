@@ -29,7 +29,8 @@ impl Jobs {
         if self.is_suspended {
             return;
         }
-        for election in Vec::from_iter(cluster.processes[&host].jobs.keys().copied()) {
+        let elections: Vec<_> = cluster.processes[&host].jobs.keys().copied().collect();
+        for election in elections {
             self.run_job(cluster, host, election);
         }
     }

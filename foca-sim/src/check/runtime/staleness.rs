@@ -59,7 +59,7 @@ impl Staleness {
         // Gossip and anti-entropy also pick unreachable peers, which slows a healthy minority down.
         let slowdown = (u32::from(cluster.plan.nodes) / healthy.len().max(1) as u32).max(1);
         let limit = |(host, ..): &(u16, _, _)| limit_for(cluster, *host) * slowdown;
-        let limits = Vec::from_iter(healthy.iter().map(limit));
+        let limits: Vec<_> = healthy.iter().map(limit).collect();
 
         let mut stale = None;
         self.unlisted = None;

@@ -165,7 +165,7 @@ pub(super) fn draw<T: Copy>(rng: &mut Dice, choices: &[T]) -> T {
 }
 
 pub(super) fn shuffled(rng: &mut Dice, hosts: impl IntoIterator<Item = u16>) -> Vec<u16> {
-    let mut hosts = Vec::from_iter(hosts);
+    let mut hosts: Vec<_> = hosts.into_iter().collect();
     hosts.sort_by_cached_key(|_| rng.below(u64::MAX));
     hosts
 }

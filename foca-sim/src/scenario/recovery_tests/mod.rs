@@ -144,7 +144,10 @@ impl Cluster {
 
     /// Returns whether every agent lists exactly the running ones, with their tags.
     fn is_converged(&self) -> bool {
-        let running = Vec::from_iter(self.agents().map(|agent| agent.handle().identity()));
+        let running: Vec<_> = self
+            .agents()
+            .map(|agent| agent.handle().identity())
+            .collect();
         self.agents().all(|agent| {
             let view = agent.handle().view();
             let is_listed = |id: &_| {

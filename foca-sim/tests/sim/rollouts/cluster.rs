@@ -126,7 +126,7 @@ impl Cluster {
             self.wait_until_ready();
             self.wait_until(Self::is_converged);
             // Simulating the probes of that time would take minutes.
-            let addrs = Vec::from_iter(self.processes.keys().copied().map(addr));
+            let addrs: Vec<_> = self.processes.keys().copied().map(addr).collect();
             addrs.iter().for_each(|addr| self.network.pause(addr));
             self.network.run_for(15 * 3_600 * SECOND);
             addrs.iter().for_each(|addr| self.network.resume(addr));
@@ -295,7 +295,11 @@ impl Cluster {
         for name in log.lookups {
             self.finish_lookup(&name);
         }
-        let running = Vec::from_iter(self.processes.values().map(|it| Some(it.handle.identity())));
+        let running: Vec<_> = self
+            .processes
+            .values()
+            .map(|it| Some(it.handle.identity()))
+            .collect();
         let mut newly_ready = Vec::new();
         for (host, process) in &mut self.processes {
             if process.woken.0.swap(false, Ordering::Relaxed) {
@@ -361,7 +365,9 @@ impl Process {
             }
         }
         let view = self.handle.view();
-        self.owners = Vec::from_iter((0..16).map(|key| guide::owner(&view, &key.to_string())));
+        self.owners = (0..16)
+            .map(|key| guide::owner(&view, &key.to_string()))
+            .collect();
         violations
     }
 }

@@ -66,7 +66,7 @@ impl Plan {
 
     /// Returns the original hosts in an order that depends on the run.
     fn hosts(self) -> Vec<u16> {
-        let mut hosts = Vec::from_iter(0..self.size);
+        let mut hosts: Vec<_> = (0..self.size).collect();
         hosts.rotate_left(self.random_seed as usize / 2 % usize::from(self.size));
         if self.random_seed % 2 == 1 {
             hosts.reverse();
@@ -109,7 +109,7 @@ impl Plan {
                 }
             }
             Rollout::StopAndStart => {
-                let names = Vec::from_iter((0..self.size).map(|host| cluster.stop(host)));
+                let names: Vec<_> = (0..self.size).map(|host| cluster.stop(host)).collect();
                 cluster.wait_until_ready();
                 cluster.run_for(5 * SECOND);
                 for host in self.hosts() {

@@ -14,18 +14,20 @@ use super::cluster::{Cluster, SECOND, Seeds, addr};
 
 /// Returns the median and the longest time from the seed's return until all views are complete.
 fn times_to_find(size: u16, away: Duration, is_graceful: bool, runs: u64) -> [Duration; 2] {
-    let mut times = Vec::from_iter((0..runs).map(|random_seed| {
-        let mut cluster = Cluster::new(size, Seeds::Hosts(1), 1, random_seed);
-        if is_graceful {
-            cluster.stop(0);
-            cluster.wait_until_ready();
-        } else {
-            cluster.kill(0);
-        }
-        cluster.run_for(away);
-        cluster.start(0, "first-0");
-        cluster.wait_until(Cluster::is_converged)
-    }));
+    let mut times: Vec<_> = (0..runs)
+        .map(|random_seed| {
+            let mut cluster = Cluster::new(size, Seeds::Hosts(1), 1, random_seed);
+            if is_graceful {
+                cluster.stop(0);
+                cluster.wait_until_ready();
+            } else {
+                cluster.kill(0);
+            }
+            cluster.run_for(away);
+            cluster.start(0, "first-0");
+            cluster.wait_until(Cluster::is_converged)
+        })
+        .collect();
     times.sort();
     [times[times.len() / 2], times[times.len() - 1]]
 }
@@ -160,7 +162,7 @@ fn measure_killed_seed_that_few_members_list() {
         network.now().duration_since(start)
     };
     for away in [3 * SECOND, 10 * SECOND] {
-        let mut times = Vec::from_iter((0..11).map(|seed| time_to_find(away, seed)));
+        let mut times: Vec<_> = (0..11).map(|seed| time_to_find(away, seed)).collect();
         times.sort();
         println!(
             "{away:?} away: median {:?}, worst {:?}",

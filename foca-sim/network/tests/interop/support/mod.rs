@@ -37,7 +37,7 @@ pub fn guide_table(header: &str) -> Vec<String> {
     let guide = migration_guide();
     let table = guide.lines().skip_while(|line| !line.starts_with(header));
     let rows = table.skip(2).take_while(|line| line.starts_with('|'));
-    let rows = Vec::from_iter(rows.map(str::to_owned));
+    let rows: Vec<_> = rows.map(str::to_owned).collect();
     assert!(!rows.is_empty(), "no table starts with {header}");
     rows
 }

@@ -95,7 +95,7 @@ pub(super) fn restart(run: &mut Run<'_>) {
                 .first()
                 .map(|owner| owner.name().to_owned())
         };
-        Vec::from_iter((0..KEYS).map(owner))
+        (0..KEYS).map(owner).collect::<Vec<_>>()
     };
 
     let restarted = run.cluster.processes[&host]
