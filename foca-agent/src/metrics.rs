@@ -48,6 +48,7 @@ pub(crate) fn render() -> String {
         writer.describe(name, MetricKind::Counter, help);
         writer.sample(name, &[], counter.get());
     }
+
     let name = "foca_agent_fault";
     writer.describe(
         name,

@@ -139,6 +139,7 @@ fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, Strin
         Some(("export", key)) => key.trim(),
         _ => left.trim(),
     };
+
     let value = right.trim();
     let quoted = unquote(value);
     let quote = value.chars().next().filter(|_| quoted.is_some());
@@ -172,6 +173,7 @@ fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, Strin
             }
         }
     };
+
     let tag = validate(key, &value).map_err(|problem| format!("{line:?} {problem}"))?;
     if let Some(warning) = near_miss(key, &value, quote) {
         warn(warning);
@@ -255,12 +257,14 @@ fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> 
         .lines()
         .flat_map(|line| line.split('\r'))
         .map(|line| line.trim_matches(is_blank));
+
     let mut tags = Tags::new();
     for (number, line) in (1..).zip(lines) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
         let locate = |problem| format!("line {number}: {problem}");
+
         // Checked first, because the messages about other lines quote them.
         if let Some(secret) = assigned_secret(line) {
             if secret.starts_with(['"', '\'']) && !secret[1..].contains(&secret[..1]) {
@@ -275,6 +279,7 @@ fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> 
             )));
             continue;
         }
+
         let (key, value) = parse_line(line, |warning| warn(locate(warning))).map_err(locate)?;
         if tags.insert(key.clone(), value).is_some() {
             return Err(format!("line {number}: {key} is there twice"));

@@ -96,6 +96,7 @@ impl fmt::Display for Finding {
             write!(f, "a part of ")?;
         }
         write!(f, "the filter {filter:?} {verb} no member: ")?;
+
         match &self.cause {
             Cause::State => f.write_str(
                 "filters match tags, and the state is not a tag; use `foca-agent members --state`",

@@ -282,12 +282,15 @@ where
             let status = StatusCode::METHOD_NOT_ALLOWED;
             return Err(Problem::new(status, "read_only", message));
         }
+
+        // Retry if the history's thread could not be started earlier. Only `/v1/events` needs it.
         let recording = Recorder::spawn(
             &mut self
                 .unstarted
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner),
         );
+
         let extension = service.extension.as_deref();
         let params = || Params::from_uri(&request.uri);
         match request.uri.path() {

@@ -276,6 +276,7 @@ impl<'a> Parser<'a> {
             "control" => "write control = \"none\" to disable it",
             _ => "remove the key to leave it unset",
         };
+
         let start = value.span().start;
         let Some(text) = self.scalar(value) else {
             let problem = match name {
@@ -285,6 +286,7 @@ impl<'a> Parser<'a> {
             };
             return Err(Diagnostic::new(start, problem));
         };
+
         if value.get_ref().is_bool() || (is_path && !value.get_ref().is_str()) {
             let kind = if is_path { "a path" } else { "a string" };
             let problem = format!("{name} must be {kind} in quotes, not {text}; {disable}");
@@ -296,6 +298,8 @@ impl<'a> Parser<'a> {
                 "bind must be IP:PORT or IP, such as \"0.0.0.0:7946\"",
             ));
         }
+
+        // It is a valid file name, but was probably meant to turn the option off.
         if is_path && DISABLING.contains(&&*text) && (name, &*text) != ("control", "none") {
             let problem = format!("{name} names a file called {text:?}; {disable}");
             self.warnings.push(Diagnostic::new(start, problem));
@@ -312,6 +316,8 @@ impl<'a> Parser<'a> {
         let name = key.get_ref();
         let diagnostic = |problem| Diagnostic::new(key.span().start, problem);
         let text = self.scalar(value);
+
+        // In TOML, an option that is appended to the file ends up in its last table.
         if is_section && let Some(option) = self.misplaced_option(key) {
             let misplaced = diagnostic(format!(
                 "{name} is below [tag], which makes it a tag: move the option above the first \
@@ -330,6 +336,7 @@ impl<'a> Parser<'a> {
                 self.warnings.push(misplaced);
             }
         }
+
         if is_section && SECRET_KEYS.contains(&&*normalize(name)) {
             self.warnings.push(diagnostic(format!(
                 "{name} is below [tag], so every member and the HTTP routes can read it: if it is \
@@ -337,6 +344,7 @@ impl<'a> Parser<'a> {
                  tag = {{ {name} = \"...\" }}"
             )));
         }
+
         match text {
             _ if name.contains('=') => Err(diagnostic(format!(
                 "the tag key {name:?} cannot contain `=`"

@@ -97,6 +97,7 @@ impl Settings {
             if key == TAG || key == "config" {
                 continue;
             }
+
             let written = |text: &String| match serde_json::from_str(text) {
                 Ok(Value::Object(table)) if key == HANDLER => inline_table(&table),
                 _ => quoted(text),
@@ -109,6 +110,7 @@ impl Settings {
                 lines += &format!("{key} = {values}\n");
             }
         }
+
         let tags = tags
             .iter()
             .map(|(key, tag)| (key.clone(), tag.as_str().into()));

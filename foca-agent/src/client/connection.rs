@@ -49,6 +49,7 @@ impl Agent {
         if let Some(path) = explicit {
             return Ok(Self::new(path));
         }
+
         let mut found = SocketScan::default();
         let mut searched = Vec::new();
         for directory in Directory::for_client() {
@@ -60,6 +61,7 @@ impl Agent {
                 _ => path.display().to_string(),
             });
         }
+
         found.listening.sort();
         match &found.listening[..] {
             [] => Err(match found.denied {
@@ -105,6 +107,7 @@ impl Agent {
         // The agent sends the response head at once. Only the body has to wait for peers.
         let head_timeout = self.read_timeout.min(READ_TIMEOUT);
         let io_failure = |error| unreachable(&self.path, explain_timeout(error, head_timeout));
+
         let head = format!(
             "{request} HTTP/1.0\r\nContent-Length: {}\r\n\r\n",
             body.len()
@@ -113,6 +116,8 @@ impl Agent {
         check_length(body, BODY_BYTES_MAX)?;
         let mut stream = control::connect(&self.path, head_timeout).map_err(io_failure)?;
         write!(stream, "{head}{body}").map_err(io_failure)?;
+
+        // From here on, a command may have taken effect despite an error.
         let io_failure = |error| {
             if request.starts_with("POST ") {
                 incomplete(request, error)
@@ -131,6 +136,7 @@ impl Agent {
             }
         }
         reader.get_mut().timeout = self.read_timeout;
+
         let status = head.split(' ').nth(1).unwrap_or_default();
         if status.starts_with('2') {
             let mut headers = head.lines().filter_map(|line| line.split_once(": "));
@@ -141,6 +147,7 @@ impl Agent {
             }
             return Ok(reader);
         }
+
         let mut text = String::new();
         reader.read_to_string(&mut text).map_err(io_failure)?;
         // An agent that lacks the route responds like an embedded node.

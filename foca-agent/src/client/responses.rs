@@ -89,6 +89,7 @@ impl<'a> Query<'a> {
         let stopped = |error| incomplete(request, error);
         let shared = shared_names(&members);
         let agent = agent.with_timeout(self.timeout);
+
         let mut outcome = QueryOutcome::default();
         let mut received = 0;
         for line in agent.request(request, &body.to_string())?.lines() {
@@ -99,6 +100,7 @@ impl<'a> Query<'a> {
                 *name = with_name(&addr, name);
             }
             on_response(&line, &response)?;
+
             received += 1;
             outcome.total = response.total;
             let label = || sanitize(response.member.label());
@@ -109,6 +111,7 @@ impl<'a> Query<'a> {
                 Some(_) => outcome.failed.push(label()),
             }
         }
+
         // Every query has at least one target, so an empty stream was cut short.
         if received > 0 && received == outcome.total {
             Ok(outcome)

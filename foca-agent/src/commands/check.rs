@@ -41,15 +41,18 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     }
     #[cfg(unix)]
     crate::control::Control::check(options)?;
+
     let policy = EncryptionPolicy::from_options(options)?;
     let secret = policy.read().await?;
     let warn = |warning| warn!("{warning}");
     let tags = tags::read(&options.tag, options.tags.as_deref(), warn).await?;
     let tags = election::with_tag(tags, options.election.as_deref())?;
+
     let startup = Startup::load(options, tags, OnDamage::Report)?;
     let saved_peers = startup.state.seeds(bind);
     let advertised = addresses.check(&saved_peers).await?;
     Files::check(options, &startup.state)?;
+
     // Build a node, because only a node checks the size of the tags, and seeds on other hosts.
     let config = startup
         .configure(
@@ -58,6 +61,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
         )
         .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
+
     if secret.is_none() {
         policy.warn_if_unencrypted(&options.run, bind);
         #[cfg(unix)]
@@ -68,6 +72,8 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
             }
         }
     }
+
+    // Whatever is not a setting becomes a comment, so that the output is a valid config file.
     let mut text = options.settings.to_toml(&startup.layers.configured);
     text += &format!("# {}\n", policy.describe_keys(secret.as_ref())?);
     if let Some(addr) = advertised {

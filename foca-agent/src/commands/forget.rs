@@ -25,10 +25,12 @@ pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
             )));
         }
     };
+
     let response = agent.request_text("POST /v1/forget", &body.to_string())?;
     if options.client.json {
         print_json(&response)?;
     }
+
     let ForgetResponse {
         listed, members, ..
     } = parse(&response)?;

@@ -48,6 +48,7 @@ fn describe(info: &Info, now: f64) -> String {
         "" => "the unnamed cluster".to_owned(),
         cluster => format!("cluster {cluster}"),
     };
+
     let ready = match (&info.not_ready, &info.unanswered, info.agreed) {
         (Some(reason), ..) => format!("not ready: {reason}"),
         (None, Some(seeds), _) => {
@@ -67,6 +68,8 @@ fn describe(info: &Info, now: f64) -> String {
         Some(key) => format!("sealed with key {key}"),
         None => "nothing is encrypted or authenticated".to_owned(),
     };
+
+    // These parts can be empty, so each brings its own line break.
     let stalled = match info.stalled {
         0 => String::new(),
         count => format!("this process stalled {}\n", times(count)),
@@ -82,6 +85,7 @@ fn describe(info: &Info, now: f64) -> String {
         .collect();
     let tuning = info.tuning.as_ref();
     let tuning = tuning.map_or_else(String::new, |tuning| tuning.describe().join(", ") + "\n");
+
     format!(
         "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
          members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n\

@@ -54,6 +54,7 @@ pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> 
     let unknown = collect_statuses(agent, &addr, &mut reports.statuses)?;
     let last_hour = last_hour(agent, &addr)?;
     let started = agent.info()?.started;
+
     // Fetch the list again, because members may have departed during the query.
     let members = agent.all_members()?;
     for member in &members {
@@ -64,17 +65,21 @@ pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> 
             reports.uptimes.insert(addr.clone(), uptime);
         }
     }
+
     // Match the address too, because the member may have rejoined at another one.
     let member = members
         .into_iter()
         .find(|other| other.addr == addr && other.name == member.name)
         .unwrap_or(member);
+
+    // A peer that alone fails to reach other members too is more likely the one at fault.
     let no_answer_to = reports.to(&addr);
     let look_at = no_answer_to.iter().filter_map(|failure| {
         let mut others = reports.unreachable_only_from(&failure.member.addr);
         others.retain(|name| name != called(&member.name, &member.addr));
         (!others.is_empty()).then(|| (failure.member.label().to_owned(), others))
     });
+
     Ok(Diagnosis {
         agent_started: started,
         last_hour,

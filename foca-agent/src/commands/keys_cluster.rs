@@ -45,6 +45,7 @@ pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Re
     let expected = expect
         .map(|path| key_ids(path, &info.cluster))
         .transpose()?;
+
     let query = Query::internal(KEYS, &[], TIMEOUT);
     let mut rows = Vec::new();
     query.send(&agent, |_, response| {
@@ -52,11 +53,14 @@ pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Re
         Ok(())
     })?;
     rows.sort_by(|a, b| a.name.cmp(&b.name));
+
     let known: Vec<&Keys> = rows.iter().filter_map(|row| row.keys.as_ref()).collect();
     let Progress { mut summary, next } = progress(&known);
     if next.is_some() && known.len() < rows.len() {
         summary += ", on these members only";
     }
+
+    // The next step is only recommended if nothing speaks against it.
     let mut problems = problems(&rows, next.is_some(), expected.as_deref());
     if let Some(reason) = info.not_ready.or(info.unanswered) {
         problems.push(format!("the agent may not know all members: {reason}"));
@@ -65,6 +69,7 @@ pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Re
         .filter(|_| problems.is_empty())
         .ok_or_else(|| problems.join("; "));
     warn_about_left_members(&agent)?;
+
     if options.json {
         let report = json!({"members": rows, "summary": summary, "safe": next.is_ok()});
         print_json(&format!("{report}\n"))?;
@@ -80,6 +85,7 @@ pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Re
         }
         print_text(&text)?;
     }
+
     next.map(drop)
         .map_err(|reason| Failure::Running(format!("not safe to continue: {reason}")))
 }
@@ -124,6 +130,7 @@ fn problems(rows: &[Row], is_complete: bool, expected: Option<&[String]>) -> Vec
         }
         groups.entry((&keys.sends, accepts)).or_default().push(name);
     }
+
     let mut problems = Vec::new();
     if !unexpected.is_empty() {
         let names = few(&unexpected, ", ");
@@ -139,6 +146,8 @@ fn problems(rows: &[Row], is_complete: bool, expected: Option<&[String]>) -> Vec
             few(&unknown, ", ")
         ));
     }
+
+    // A member that is down may return with its old keys.
     let failed = rows.iter().filter_map(Row::failed).flatten();
     let failed = BTreeSet::from_iter(failed.map(ToString::to_string));
     if !failed.is_empty() {
@@ -243,6 +252,7 @@ fn completed_step(keys: &Keys, sends_newest: Option<bool>) -> Progress {
     let sends = &keys.sends;
     let others = keys.accepts.iter().filter(|id| *id != sends);
     let others = few(others, " and ");
+
     let (summary, next) = match sends_newest {
         _ if sends == PLAINTEXT && others.is_empty() => (
             "nothing is encrypted",
@@ -270,6 +280,7 @@ fn completed_step(keys: &Keys, sends_newest: Option<bool>) -> Progress {
             format!("step 3 if {sends} is the new key, otherwise step 2"),
         ),
     };
+
     Progress {
         summary: summary.to_owned(),
         next: Some(next),

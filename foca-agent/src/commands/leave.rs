@@ -23,6 +23,7 @@ pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
         warnings,
     } = parse(&text)?;
     warnings.iter().for_each(warn);
+
     // Wait for the exit, because the next command may start another agent on the same socket.
     let start = Instant::now();
     while agent.is_listening() {
@@ -35,6 +36,7 @@ pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
         // Back off, because on macOS a full backlog looks like a closed socket.
         sleep(POLL_INTERVAL.max(start.elapsed() / 8));
     }
+
     if options.json {
         print_json(&text)?;
     } else {
@@ -42,6 +44,7 @@ pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
             "left the cluster, and notified {notified} of {peers} peers\n"
         ))?;
     }
+
     if notified == 0 && peers > 0 {
         Err(Failure::Running(
             "no leave notice was sent, so peers will report the agent as down".to_owned(),

@@ -119,6 +119,7 @@ fn describe(entry: &Entry) -> String {
         // Writing to memory cannot fail.
         let _ = write!(line, "  {}  {}", member_ref.label(), member_ref.addr);
     }
+
     if let Some(name) = &entry.name {
         let payload = payload(entry);
         let user_event = if let Some(member) = forgotten(name, &payload) {
@@ -134,6 +135,7 @@ fn describe(entry: &Entry) -> String {
         };
         return format!("{line}  {user_event}").trim_end().to_owned();
     }
+
     let more = match (&entry.tags, entry.times, entry.seconds, entry.missing) {
         (Some(tags), ..) => format::tags(tags),
         (_, Some(times), ..) => format!("others suspected it {times} times"),

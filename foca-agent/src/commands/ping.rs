@@ -44,6 +44,7 @@ fn describe(response: &Response, own: &Info) -> String {
     let Ok(status) = serde_json::from_str::<Status>(text) else {
         return format!("{time:.1} ms, invalid response");
     };
+
     let view = if status.view == own.view {
         "same view".to_owned()
     } else {
@@ -60,6 +61,7 @@ fn describe(response: &Response, own: &Info) -> String {
             differences.extend([", other ", setting]);
         }
     }
+
     format!(
         "{time:.1} ms, version {}, {view}{differences}",
         printable(&status.version)

@@ -15,6 +15,7 @@ pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
         timeout: options.timeout,
     };
     let agent = Agent::find(&options.client)?.with_timeout(options.timeout);
+
     if options.dry_run {
         let targets = query.dry_run(&agent)?;
         if options.client.json {
@@ -25,6 +26,7 @@ pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
             print_text(&format!("{}  {}\n", member.label(), member.addr))
         });
     }
+
     let print = |line: &str, response: &Response| {
         if options.client.json {
             print_json(&format!("{line}\n"))

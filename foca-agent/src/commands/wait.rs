@@ -31,6 +31,7 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
                 has_responded = true;
                 missing
             }
+            // The agent may still be starting.
             Err(Failure::NoAgent(reason))
                 if !has_responded && start.elapsed() < STARTUP_TIMEOUT =>
             {
@@ -45,6 +46,7 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
             }
             Err(failure) => return Err(failure),
         };
+
         if time_left(options, start).is_zero() {
             return Err(if has_responded {
                 Failure::TimeOver(missing)
@@ -68,6 +70,8 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
     if options.timeout.is_some() {
         agent = agent.with_timeout(time_left(options, start));
     }
+
+    // Without arguments, wait for readiness. A leading number is the count of members.
     let (count, args) = match options.selectors.split_first() {
         None => return Ok(agent.info()?.not_ready),
         Some((first, rest)) => match first.parse() {
@@ -75,6 +79,7 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
             Err(_) => (1, &options.selectors[..]),
         },
     };
+
     let selector = Selector::parse(args, &agent)?;
     let members = agent.fetch_members(&selector.route("/v1/members", &[("state", "alive")]))?;
     let alive = members
@@ -91,6 +96,7 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
         }
         return Ok(Some(message));
     }
+
     wait_for_tags(&agent, TAGS_TIMEOUT.min(time_left(options, start)));
     // Check the filters last, because tags may still be arriving during the wait.
     if !selector.filters.is_empty() {

@@ -124,6 +124,7 @@ fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
     let selector = addr
         .as_ref()
         .map_or_else(|_| selector.to_owned(), SocketAddr::to_string);
+
     let matching = handle
         .view()
         .roster()
@@ -135,6 +136,7 @@ fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
         departed = handle.expected_members();
         departed.retain(|member| matches_member(&selector, member));
     }
+
     let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
     match (&departed[..], addr) {
         ([_], _) => Ok(Removal::new(departed)),

@@ -66,6 +66,7 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let message = format!("the timeout must be at least 1s and at most {QUERY_TIME_MAX:?}");
         return Err(bad_request("bad_timeout", message));
     }
+
     let (members, common) = query.select_targets(&handle.view())?;
     let body = if query.dry_run {
         let lines = members.iter().flat_map(|member| common.line(member, None));
@@ -90,6 +91,7 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
             Body::stream(responses)
         }
     };
+
     let mut response = Response::new(body);
     let content_type = HeaderValue::from_static("application/x-ndjson");
     response.headers_mut().insert(CONTENT_TYPE, content_type);
@@ -108,6 +110,8 @@ impl QueryRequest {
             .roster()
             .filter(|member| member.state != State::Left)
             .collect();
+
+        // A query runs commands, so a mistaken filter or name must stop it.
         let tags = members.iter().map(|member| member.iter_tags());
         let findings = check_filters(&filters, tags.clone());
         if let Some(finding) = findings.iter().find(|finding| finding.is_error()) {
@@ -121,6 +125,7 @@ impl QueryRequest {
         if let Some(selector) = self.member.iter().find(is_unknown) {
             return Err(unknown_member(unknown_current_member(selector)));
         }
+
         let is_selected = |member: &&Arc<MemberView<NodeId>>| {
             let is_named = self.member.is_empty()
                 || self
@@ -135,6 +140,7 @@ impl QueryRequest {
             let message = explain_no_match(NO_FILTER_MATCH, &filters, tags);
             return Err(unknown_member(message));
         }
+
         let common = Common {
             of: selected.len(),
             warnings: findings.iter().map(ToString::to_string).collect(),
@@ -290,6 +296,7 @@ impl Outcome {
         } else {
             ""
         };
+
         let (error, message) = match cause {
             QueryError::NoAnswer => ("no_answer", format!("no answer in {:?}", job.time_limit)),
             QueryError::Down => ("down", format!("down{hint}")),

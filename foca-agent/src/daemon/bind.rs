@@ -34,6 +34,7 @@ impl Addresses {
                 .advertise(text)
                 .map_err(|error| invalid("-i/--identity", error))?;
         }
+
         let mut seeds = Vec::new();
         let mut srv_seeds = Vec::new();
         for text in &options.announce {
@@ -44,6 +45,8 @@ impl Addresses {
                 seeds.push(address::seed(ANNOUNCE, text)?);
             }
         }
+
+        // The bind address can depend on the seeds, and tells which of them are this agent.
         let inner = inner.seed_names(&srv_seeds);
         let with_seeds = |seeds: &[Seed]| inner.clone().seeds(seeds.iter().map(Seed::to_string));
         let local = with_seeds(&seeds).and_then(|all| all.bind_addr());
@@ -52,11 +55,13 @@ impl Addresses {
             seed.addr()
                 .is_some_and(|addr| address::is_local(addr, local))
         };
+
         // The node skips its advertised address, but counts it as a seed that needs no lookup.
         let is_advertised = |seed: &Seed| options.identity.is_none() && seed.addr() == Some(local);
         seeds.retain(|seed| is_advertised(seed) || !is_local(seed));
         let inner = with_seeds(&seeds).map_err(unusable)?;
         seeds.retain(|seed| !is_local(seed));
+
         Ok(Self {
             inner: inner.resolver(move |seed| srv::resolve(seed, local)),
             local,

@@ -36,6 +36,7 @@ pub(crate) async fn run_until_signal(
     let mut updates = handle.watch();
     let tasks = async { tokio::try_join!(services.tasks.join(), services.leave_handlers.join()) };
     let mut warnings = Vec::new();
+
     let outcome = tokio::select! {
         outcome = log_events(&handle, &mut updates, &mut event_log) => outcome,
         // No graceful leave, because a supervisor is expected to restart the agent.
@@ -53,6 +54,8 @@ pub(crate) async fn run_until_signal(
     if matches!(outcome, Err(Failure::Interrupted(_))) {
         return outcome;
     }
+
+    // Stop the node first, so that the log and the files get its last changes.
     handle.stop();
     let stopped = node.wait().await;
     if let Some(update) = updates.try_next() {
@@ -67,6 +70,7 @@ pub(crate) async fn run_until_signal(
     for writer in services.writers {
         writer.finish().await;
     }
+
     let handlers = timeout(LEAVE_HANDLERS_TIMEOUT, services.leave_handlers.join());
     tokio::select! {
         finished = handlers => if finished.is_err() {
@@ -74,6 +78,7 @@ pub(crate) async fn run_until_signal(
         },
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     }
+
     let report = LeaveReport {
         peers: handle.members_count(),
         notified: handle.leave_recipients(),

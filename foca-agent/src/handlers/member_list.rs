@@ -35,6 +35,7 @@ pub(crate) async fn run(runner: &Runner) {
     if runner.handle.ready().await.is_err() {
         return;
     }
+
     // A node that reaches no seed becomes ready as the first member, and would report only itself.
     let seeds = runner.handle.unreachable_seeds();
     if !seeds.is_empty() {
@@ -54,6 +55,7 @@ pub(crate) async fn run(runner: &Runner) {
         // Agreement never comes if anti-entropy is disabled.
         let _ = timeout(AGREEMENT_TIMEOUT, agreed).await;
     }
+
     let mut updates = runner.handle.watch();
     let mut failures = 0;
     let mut has_warned = false;
@@ -64,6 +66,7 @@ pub(crate) async fn run(runner: &Runner) {
         let view = runner.handle.view();
         has_warned = has_warned || runner.handler.warn_about_filters(&view);
         let list = member_list(&view, runner.handler.filters.clone());
+
         failures = if runner.run(&[("FOCA_EVENT", MEMBERS)], list).await {
             0
         } else {
@@ -74,6 +77,7 @@ pub(crate) async fn run(runner: &Runner) {
             let message = format!("handler {handler} failed or timed out, so its output is stale");
             raise("members_handler", message)
         });
+
         let changed = debounced_change(&runner.handler, &mut updates, DEBOUNCE_MAX);
         if let Ok(None) = timeout(backoff(failures), changed).await {
             return;

@@ -95,6 +95,8 @@ async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io:
     let stdin = group.leader.stdin.take();
     let mut stdout = group.leader.stdout.take();
     let mut stderr = group.leader.stderr.take();
+
+    // Serve the pipes while waiting, because a full one would block the command.
     let mut stdout_head = Vec::new();
     let mut stderr_tail = Vec::new();
     let mut is_closed = false;
@@ -115,6 +117,7 @@ async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io:
             }
         });
         let exit = wait.await;
+
         if exit.is_err() {
             group.terminate().await;
         }
@@ -123,6 +126,8 @@ async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io:
         }
         exit
     };
+
+    // A background job of the command still holds its pipes.
     if !is_closed {
         let pipes = [stdout.map(TryInto::try_into), stderr.map(TryInto::try_into)];
         for pipe in pipes.into_iter().flatten() {
@@ -131,6 +136,7 @@ async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io:
             }
         }
     }
+
     let (outcome, code) = match exit.map(|status| status.map(exit_code)) {
         Ok(Ok(0)) => (Outcome::Succeeded, 0),
         Ok(status) => (Outcome::Failed, status?),

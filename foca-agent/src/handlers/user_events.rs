@@ -105,11 +105,13 @@ async fn respond(runner: &Runner, mut query: Query, deadline: Instant) {
     ];
     let output = runner.run_query(&variables, payload).await;
     let mut text = output.stdout;
+
     let remaining = deadline.saturating_duration_since(Instant::now());
     let sends_stderr = output.outcome != Outcome::Succeeded
         && !output.stderr.is_empty()
         && accepts_stderr(&runner.handle, &query.from, remaining).await;
     let stderr: &[u8] = if sends_stderr { &output.stderr } else { &[] };
+
     if output.outcome == Outcome::TimedOut {
         query.fail(1, append_stderr("handler timed out".into(), stderr));
     } else if text.len() > RESPONSE_BYTES_MAX {

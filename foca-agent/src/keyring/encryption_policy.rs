@@ -35,10 +35,12 @@ impl EncryptionPolicy {
                  secret-file in agent.toml"
             )));
         }
+
         if source.is_none() && options.plaintext == Some(Allowed::Accept) {
             let problem = "--plaintext accept needs a --secret-file";
             return Err(Failure::Secret(problem.to_owned()));
         }
+
         #[cfg(unix)]
         if source.is_none()
             && options.plaintext.is_none()
@@ -51,6 +53,7 @@ impl EncryptionPolicy {
                 "--handler {handler} can be triggered by any host unless there is a secret; use --secret-file, or allow it with --plaintext send"
             )));
         }
+
         Ok(Self {
             source,
             allowed_plaintext: options.plaintext,

@@ -78,6 +78,7 @@ fn install(format: LogFormat, default: LevelFilter) {
         Ok(filter) => (filter, None),
         Err(problem) => (EnvFilter::new("info"), Some(problem)),
     };
+
     let is_terminal = io::stderr().is_terminal();
     let lines = fmt::layer()
         .with_writer(Output)
@@ -102,12 +103,15 @@ fn install(format: LogFormat, default: LevelFilter) {
             json.with_current_span(false).with_span_list(false).boxed()
         }
     };
+
     // Keep any subscriber that is already installed.
     let _ = tracing_subscriber::registry()
         .with(filter)
         .with(filter_fn(is_not_duplicate))
         .with(lines)
         .try_init();
+
+    // This can only be logged now that there is a subscriber.
     if let Some(problem) = problem {
         warn!("invalid RUST_LOG={spec:?}, using info: {problem}");
     }

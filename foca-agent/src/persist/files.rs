@@ -48,9 +48,11 @@ impl Files {
             .flatten()
             .flat_map(|path| AtomicFile::new(path));
         files.for_each(|file| file.remove_leftovers());
+
         // A mistake in one path must not empty the files at the others.
         Self::probe(options, state)?;
         member_files(options).for_each(|file| back_up_foreign(&file));
+
         let create = |kind, path: Option<&Path>, contents: &str| {
             path.map(|path| write_initial(kind, path, contents))
                 .transpose()
@@ -66,6 +68,7 @@ impl Files {
             members_json::EMPTY,
         )?;
         let state_file = create(Kind::State, options.state.as_deref(), &state.to_json())?;
+
         Ok(Self {
             members,
             json,

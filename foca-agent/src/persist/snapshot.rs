@@ -140,6 +140,7 @@ impl State {
         let expected = handle.expected_members();
         let outages = handle.outages();
         let view = handle.view();
+
         let uptime = view.me().and_then(|me| me.since().elapsed().ok());
         if view.iter().any(|member| !member.is_me)
             || uptime.is_some_and(|time| time > RETENTION_DEFAULT)
@@ -147,17 +148,21 @@ impl State {
             pending_peers.clear();
         }
         pending_peers.retain(|addr| view.roster().all(|member| member.id.socket_addr() != *addr));
+
         let peers = sample_peers(&view);
         let addr = |member: &MemberView| member.id.socket_addr();
         let members = peers.iter().map(|member| addr(member));
         let members = members.chain(pending_peers.iter().copied());
         // Fill up with departed members, which may be the first to return.
         let members = members.chain(view.gone().map(addr));
+
+        // The latest failures come first, so that the limit drops the oldest.
         let mut down: Vec<_> = view
             .roster()
             .filter(|member| member.state == MemberState::Down)
             .collect();
         down.sort_by_key(|member| std::cmp::Reverse(member.since()));
+
         Self {
             members: members.take(MEMBERS_MAX).collect(),
             active: expected

@@ -62,6 +62,7 @@ pub(crate) fn load(
     let Some(path) = path else {
         return Ok(State::default());
     };
+
     let unusable = |problem| Failure::UnusableState {
         path: path.to_owned(),
         problem,
@@ -89,12 +90,14 @@ pub(crate) fn load(
             )));
         }
     };
+
     if let Some(other) = state.claim(owner.clone()) {
         warn!(
             "the state file {path:?} belongs to {other}, but this is {owner}: its peers are not \
              contacted, and its tags are kept"
         );
     }
+
     if let Some(Err(problem)) = state.tags.get(NAME).map(|name| checked(NAME, name)) {
         warn!("the state file {path:?} has an ignored tag that {problem}");
         state.tags.remove(NAME);

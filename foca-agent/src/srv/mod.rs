@@ -101,15 +101,20 @@ pub(crate) fn resolve(seed: &str, local: SocketAddr) -> io::Result<Vec<SocketAdd
 /// Returns the addresses of all SRV targets that resolve. The agent contacts all of them, so SRV
 /// priority matters only if the list is too long: the least preferred targets are skipped.
 fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
+    // The target "." means that the service is not available.
     records.retain(|record| record.target != "." && record.port != 0);
     records.sort_by_key(|record| record.priority);
     let total = records.len();
     records.truncate(ADDRS_PER_NAME_MAX);
+
+    // Only targets whose addresses did not come with the SRV response need a lookup.
     let mut problem = "its SRV records say that the service is not available".to_owned();
     let mut skipped = total - records.len();
     let mut pending: BTreeSet<usize> = (0..records.len()).collect();
     pending.retain(|index| records[*index].ips.is_empty());
     let results = look_up(&records, &pending)?;
+
+    // Once any target has an address, slow ones must not hold up the join.
     let deadline = Instant::now() + TARGETS_TIME_MAX;
     let mut wait = if pending.len() < records.len() {
         SLOW_TARGET_WAIT
@@ -127,11 +132,13 @@ fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<Socke
             Err(error) => problem = format!("SRV target {}: {error}", target.escape_debug()),
         }
     }
+
     skipped += pending.len();
     if skipped > 0 {
         SRV_TARGETS_SKIPPED.add(skipped as u64);
         warn_skipped(seed, total - skipped, total);
     }
+
     let mut addrs = Vec::new();
     for Record { ips, port, .. } in records {
         addrs.extend(ips.into_iter().map(|ip| SocketAddr::new(ip, port)));

@@ -48,6 +48,7 @@ pub(crate) fn events(
         Some(_) => return Err(Problem::bad_filter("follow must be true or false")),
     };
     let filters = params.finish()?;
+
     let last = headers.get("last-event-id");
     let mut log = history.lock();
     if log.is_closed {
@@ -58,6 +59,8 @@ pub(crate) fn events(
             message,
         ));
     }
+
+    // Find the first event to send, and whether the client may have missed earlier ones.
     let (next, lost) = match (last, seconds) {
         (Some(id), _) => match id.to_str().ok().and_then(|id| history.parse_id(id)) {
             Some(number) if number <= log.written => (number + 1, None),
@@ -74,6 +77,7 @@ pub(crate) fn events(
     };
     let reader = log.add_reader();
     drop(log);
+
     let stream = EventStream {
         history: Arc::clone(history),
         reader,
@@ -138,11 +142,14 @@ impl http_body::Body for EventStream {
         let this = self.get_mut();
         let mut log = this.history.lock();
         let mut text = Vec::new();
+
+        // The history may have dropped events that a slow reader has yet to see.
         let first = log.first();
         if this.next < first {
             this.lost = Some(Lost::new(Some(first - this.next)));
             this.next = first;
         }
+
         // Write errors are ignored below, because writing to a `Vec` cannot fail.
         let start = this.history.start();
         let lost = this.lost.take();
@@ -154,6 +161,7 @@ impl http_body::Body for EventStream {
             }
             text.push(b'\n');
         }
+
         while text.len() < CHUNK_BYTES
             && let Some(entry) = log.get(this.next)
         {
@@ -163,12 +171,15 @@ impl http_body::Body for EventStream {
             }
             this.next += 1;
         }
+
         if !text.is_empty() {
             return Poll::Ready(Some(Ok(Frame::data(text.into()))));
         }
         if !this.follows || log.is_closed {
             return Poll::Ready(None);
         }
+
+        // Dropping a waker can run arbitrary code, so release the lock first.
         let replaced = log.waiting.insert(this.reader, cx.waker().clone());
         drop(log);
         drop(replaced);

@@ -70,6 +70,7 @@ impl Info {
         let view = node.view();
         let stats = node.stats();
         let readiness = node.readiness();
+
         let mut members = Counts::default();
         for member in view.roster() {
             *match member.state {
@@ -79,6 +80,7 @@ impl Info {
                 State::Left => &mut members.left,
             } += 1;
         }
+
         let faults = node.faults().into_iter().map(|fault| Fault {
             kind: fault.kind,
             message: fault.message,
@@ -90,6 +92,7 @@ impl Info {
                 name: name.chars().take(NAME_CHARS_MAX).collect(),
             }
         });
+
         Self {
             addr: node.identity().endpoint().to_string(),
             name: view.me().map_or("", |me| me.name()).to_owned(),

@@ -50,6 +50,7 @@ where
     };
     let filters = params.finish()?;
     let warning = typo_warning(&filters, view);
+
     let active = view.clone();
     let groups = view
         .roster()
@@ -68,6 +69,7 @@ where
                 .is_some_and(|next| next.targets == own.targets);
             (!is_taken).then(|| to_json(&own))
         });
+
     let mut response = build_response("application/json", Body::list("[", groups, "]\n"));
     // Prometheus requires the body to be a list, and would keep stale targets after an error.
     if let Some(warning) = warning.and_then(|text| to_header(&text)) {

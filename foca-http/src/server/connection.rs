@@ -117,6 +117,7 @@ impl Connection {
         S: Service<Request<Bytes>, Response = Response<Body>, Error = Infallible>,
     {
         self.has_request.store(true, Ordering::Relaxed);
+
         let (head, body) = request.into_parts();
         let max = self.limits.body_bytes_max;
         let body = match max {
@@ -134,11 +135,14 @@ impl Connection {
             let message = format!("request body exceeds {max} bytes");
             return Ok(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_long", message).into());
         };
+
         let Ok(()) = poll_fn(|cx| service.poll_ready(cx)).await;
         let Ok(response) = service.call(Request::from_parts(head, body)).await;
         if !response.body().is_stream() {
             return Ok(response);
         }
+
+        // Streams stay open, so they have a limit of their own.
         match self.streams.try_acquire(&response) {
             Some(slot) => {
                 self.is_stream.store(true, Ordering::Relaxed);

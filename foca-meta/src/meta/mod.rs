@@ -223,6 +223,7 @@ impl<I: Identity> Meta<I> {
                 {
                     self.mtu.on_round(now, from, root_digest);
                 }
+
                 for (number, sum) in sums.iter().enumerate() {
                     let part = range.part(number, sums.len());
                     if replica.on_digest(now, part, *sum) {
@@ -238,6 +239,7 @@ impl<I: Identity> Meta<I> {
                 if is_event(version.key) && events.is_obsolete(version) {
                     return;
                 }
+
                 let is_gossip = matches!(entry, Entry::News(_));
                 let is_outdated = if version.key == replica.local_key {
                     self.values.supersede(now, version, replica);
@@ -246,6 +248,7 @@ impl<I: Identity> Meta<I> {
                 } else {
                     replica.on_version(from, version, is_gossip)
                 };
+
                 // Gossip about a newer version is probably under way.
                 if is_outdated && !is_gossip {
                     outbox.push(from, Message::Have(version.key));

@@ -174,6 +174,8 @@ impl<I: Identity> IncomingQueries<I> {
     /// despite the caller's other queries.
     fn refusal(&self, addr: &I::Addr, within: Duration, is_exempt: bool) -> Option<Refusal> {
         let caller = self.cache.caller(addr)?;
+
+        // The callers with a backlog share its limit only while the rate limit delays responses.
         let shared = SHARED_BACKLOG_PER_SECOND * within.as_millis().div_ceil(1_000) as usize;
         let backlog_share = match self.backlog_due {
             Some(_) => (shared / self.backlog.len().max(1)).clamp(1, BACKLOG_MAX),
@@ -184,6 +186,7 @@ impl<I: Identity> IncomingQueries<I> {
         } else {
             (QUERIES_PER_MEMBER_MAX, backlog_share)
         };
+
         let share = (SHARED_QUERIES / self.cache.open_callers.max(1)).max(1);
         let free = INCOMING_QUERIES_MAX.saturating_sub(self.cache.usage.open);
         let backlog = self.backlog.iter(addr).filter(|reply| !is_refusal(reply));

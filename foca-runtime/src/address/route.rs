@@ -128,6 +128,7 @@ impl Detection {
     ) -> Result<IpAddr, AddressError> {
         // Many hosts resolve their own name to loopback.
         seeds.retain(|seed| !seed.ip().to_canonical().is_loopback());
+
         let mut sources = BTreeSet::new();
         let mut listed = BTreeSet::new();
         for seed in seeds {
@@ -142,6 +143,7 @@ impl Detection {
                 }
             }
         }
+
         // Peers that share the seed list expect this host at the address that the list names.
         let sources = if listed.is_empty() {
             sources
@@ -156,6 +158,7 @@ impl Detection {
         {
             return Ok(ip);
         }
+
         match (sources.first(), first_error) {
             (Some(ip), _) if sources.len() == 1 => Ok(*ip),
             (Some(_), _) => {

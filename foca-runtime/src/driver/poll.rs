@@ -111,6 +111,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             RECEIVED_BYTES_MAX
         };
         drop(state);
+
         Self {
             shared,
             wakes_at: None,
@@ -240,6 +241,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             return Ok(Work::Nothing);
         }
         self.receive_resume_at = None;
+
         let mut work = Work::Nothing;
         let mut errors = 0;
         for read in read_before + 1..=RECEIVES_PER_ROUND_MAX {
@@ -261,6 +263,8 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
                     }
                 }
             }
+
+            // Yield to the executor. The next round continues with what is left of this limit.
             if read < RECEIVES_PER_ROUND_MAX && self.io.now() >= yield_at {
                 self.read_before = read;
                 return Ok(Work::TimeUp);
@@ -382,6 +386,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             let Some((to, len)) = waited.or_else(|| self.next_datagram(&mut state)) else {
                 return (state, work);
             };
+
             drop(state);
             let outcome = self.io.poll_send(cx, &self.outgoing[..len], to.clone());
             if let Some((peer, step)) = self.round_trip.take_if(|_| outcome.is_ready()) {
@@ -389,6 +394,8 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             }
             let now;
             (state, now) = shared.lock_at(self.io.now());
+
+            // The socket is full. Keep the datagram, and report that only once.
             let Poll::Ready(result) = outcome else {
                 self.unsent = Some((to, len));
                 if !has_waited {
@@ -397,6 +404,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
                 }
                 return (state, work);
             };
+
             if !self.counts_as_sent(&mut state, now, to, result) {
                 state.engine.node.handle_unsent(now, Unsent::Failed);
             } else if has_waited {

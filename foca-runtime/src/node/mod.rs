@@ -73,11 +73,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
         let value = config.meta.value.take().transpose()?;
         config.warn();
+
+        // A fixed seed asks for a reproducible run, which must not read the wall clock.
         let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
         let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
         let wall_clock = config.random_seed.is_none().then_some(SystemTime::now as _);
         let mut joining = config.take_join(now, random_seed);
         joining.address_watch.next_check = config.address_probe.is_some().then_some(now);
+
         let (envelope, encryption) = config.envelope_config.build(now)?;
         let setup = Setup {
             identity: config.identity,
@@ -91,6 +94,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         foca.enable_join_signals();
         foca.set_newcomer(joining.progress.is_newcomer());
         foca.restore(now, config.saved);
+
         let has_tags = config.meta.own.has_tags();
         let settings = config.meta.settings.unwrap_or_default();
         let mut node = Self {
@@ -104,6 +108,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             now,
             transport_bytes_max: config.transport_bytes_max,
         };
+
         if node.config().extensions || config.meta.receives {
             node.enable_meta(now);
         }

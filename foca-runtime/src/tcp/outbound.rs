@@ -287,6 +287,7 @@ impl<S: Stream> Outbound<S> {
                     outcome => outcome,
                 };
             }
+
             if peer.queue.is_empty() || peer.reconnects == RECONNECTS_MAX {
                 let reason = if peer.queue.is_empty() {
                     Series::ClosedByPeer
@@ -296,6 +297,8 @@ impl<S: Stream> Outbound<S> {
                 self.close(index, reason);
                 return Ok(());
             }
+
+            // Datagrams are still queued, so dial again.
             peer.reconnects += 1;
             self.counters.count(Series::ClosedByPeer);
             self.counters.count(Series::Dialled);
@@ -304,6 +307,7 @@ impl<S: Stream> Outbound<S> {
                 return self.fail_dial(index, error);
             }
         }
+
         let deadline = peer.deadline();
         self.wake_by(deadline);
         Ok(())

@@ -13,6 +13,7 @@ pub(crate) fn summary(timeline: &Timeline, sent_per_s: f64) -> Vec<String> {
         let time = time.map_or_else(|| "not seen".to_owned(), format_duration);
         format!("  {what:<20} {time:>8}   {meaning}")
     };
+
     vec![
         format!("Summary of {} members on this host:", timeline.members),
         timed(

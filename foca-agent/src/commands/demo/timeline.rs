@@ -145,6 +145,7 @@ impl Timeline {
             | Event::Left
             | _ => return None,
         };
+
         if let Event::MemberSuspect(id) | Event::MemberDown(id) = &observation.event {
             if cluster.is_running(id) {
                 self.false_alarms += 1;
@@ -153,9 +154,11 @@ impl Timeline {
                 self.times.suspected.get_or_insert(took);
             }
         }
+
         let count = self.kinds.entry(what).or_default();
         *count += 1;
         let count = *count;
+
         let subject = match subject.map(|id| (id, cluster.index_of(id))) {
             Some((_, Some(index))) => format!("member {} ", index + 1),
             Some((id, None)) => format!("{} ", id.socket_addr()),
