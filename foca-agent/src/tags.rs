@@ -147,30 +147,9 @@ fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, Strin
         (Some(text), _) => text,
         (None, None) => value.to_owned(),
         (None, Some(start)) => {
-            let before = right[..start].trim();
-            let comment = &right[start..];
-            let is_word =
-                comment[1..].starts_with(|char: char| !char.is_whitespace() && char != '#');
-            let ambiguous = format!(
-                "{comment:?} may be a comment or part of {key}: put the whole value in quotes"
-            );
-            match before {
-                // `color = #fff`
-                "" if is_word && left.ends_with(char::is_whitespace) => {
-                    let end = comment_start(comment).unwrap_or(comment.len());
-                    comment[..end].trim().to_owned()
-                }
-                "" if is_word => return Err(ambiguous),
-                _ if before.starts_with(['"', '\'']) => return Err(ambiguous),
-                _ => {
-                    if is_word {
-                        warn(format!(
-                            "{comment:?} is read as a comment: quote the value of {key} to keep it"
-                        ));
-                    }
-                    before.to_owned()
-                }
-            }
+            let (before, comment) = right.split_at(start);
+            let is_spaced = left.ends_with(char::is_whitespace);
+            strip_comment(key, before.trim(), comment, is_spaced, &mut warn)?.to_owned()
         }
     };
 
@@ -179,6 +158,37 @@ fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, Strin
         warn(warning);
     }
     Ok(tag)
+}
+
+/// Returns an unquoted value, given what looks like a `comment` and the text `before` it.
+/// `is_spaced` is whether a space precedes the `=`, which no shell allows.
+fn strip_comment<'a>(
+    key: &str,
+    before: &'a str,
+    comment: &'a str,
+    is_spaced: bool,
+    mut warn: impl FnMut(String),
+) -> Result<&'a str, String> {
+    let is_word = comment[1..].starts_with(|char: char| !char.is_whitespace() && char != '#');
+    let may_be_value = is_word && before.is_empty();
+
+    // `color = #fff`
+    if may_be_value && is_spaced {
+        let end = comment_start(comment).unwrap_or(comment.len());
+        return Ok(comment[..end].trim());
+    }
+    if may_be_value || before.starts_with(['"', '\'']) {
+        return Err(format!(
+            "{comment:?} may be a comment or part of {key}: put the whole value in quotes"
+        ));
+    }
+
+    if is_word {
+        warn(format!(
+            "{comment:?} is read as a comment: quote the value of {key} to keep it"
+        ));
+    }
+    Ok(before)
 }
 
 /// Returns a warning if a tag looks like the syntax of another file format. `quote` is the character
@@ -274,8 +284,8 @@ fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> 
             }
             warn(locate(format!(
                 "this line is omitted because it sets {SECRET_VARIABLE}, but every other line \
-                 is public: move the secret to another file, and rotate it if an agent before 0.1.7 has \
-                 published it"
+                 is public: move the secret to another file, and rotate it if an agent before \
+                 0.1.7 has published it"
             )));
             continue;
         }

@@ -238,6 +238,7 @@ fn check_filter<'a>(
     Some(Finding { filter, cause })
 }
 
+/// Returns the probable mistake in a filter, given the tags of each member.
 fn diagnose<'a>(
     filter: &Filter,
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
@@ -250,64 +251,84 @@ fn diagnose<'a>(
         .filter(|(other, _)| *other == key)
         .map(|(_, value)| value.trim())
         .collect();
+
     if values.is_empty() {
-        if key.eq_ignore_ascii_case("state") {
-            return Some(Cause::State);
-        }
-        if key.contains('~') {
-            return Some(Cause::TwoFilters);
-        }
-        let keys: BTreeSet<&str> = members.flatten().map(|(key, _)| key).collect();
-        return match keys
-            .into_iter()
-            .find(|known| key != DRAIN_KEY && is_near_miss(key, known))
-        {
-            Some(known) => Some(Cause::MisspeltKey(known.to_owned())),
-            None => filter.is_negated().then_some(Cause::UnknownKey),
-        };
+        diagnose_key(filter, members.flatten().map(|(key, _)| key))
+    } else {
+        diagnose_value(filter, &values, similar)
     }
-    let value = filter.value();
-    if value.is_empty() || values.contains(value) {
+}
+
+/// Diagnoses a filter on a tag that no member has. `keys` are those of all members' tags.
+fn diagnose_key<'a>(filter: &Filter, keys: impl Iterator<Item = &'a str>) -> Option<Cause> {
+    let key = filter.key();
+    if key.eq_ignore_ascii_case("state") {
+        return Some(Cause::State);
+    }
+    if key.contains('~') {
+        return Some(Cause::TwoFilters);
+    }
+
+    let keys: BTreeSet<&str> = keys.collect();
+    let is_meant = |known: &&str| key != DRAIN_KEY && is_near_miss(key, known);
+    match keys.into_iter().find(is_meant) {
+        Some(known) => Some(Cause::MisspeltKey(known.to_owned())),
+        None => filter.is_negated().then_some(Cause::UnknownKey),
+    }
+}
+
+/// Diagnoses a filter on a tag that has these `values`. The most specific cause wins.
+fn diagnose_value(
+    filter: &Filter,
+    values: &BTreeSet<&str>,
+    similar: SimilarValues,
+) -> Option<Cause> {
+    if filter.value().is_empty() || values.contains(filter.value()) {
         return None;
     }
+    let unused = if filter.is_pattern() {
+        unused_patterns(filter.value(), values)
+    } else {
+        vec![filter.value()]
+    };
+    let compared = &unused[..unused.len().min(COMPARED_ITEMS_MAX)];
+
+    if let Some(known) = find_decorated(compared, values) {
+        return Some(Cause::DecoratedValue(known.to_owned()));
+    }
+    if filter.is_pattern()
+        && let Some(&glob) = unused.iter().find(|glob| glob.contains(FOREIGN_SYNTAX))
+    {
+        return Some(Cause::ForeignPattern(glob.to_owned()));
+    }
+
+    let is_similar = |known: &str| compared.iter().any(|typed| is_near_miss(typed, known));
+    if matches!(similar, SimilarValues::Find)
+        && let Some(&known) = values.iter().find(|known| is_similar(known))
+    {
+        return Some(Cause::SimilarValue(known.to_owned()));
+    }
+
+    let glob = *unused.first().filter(|_| filter.is_pattern())?;
+    Some(Cause::UnusedPattern(glob.to_owned()))
+}
+
+/// Returns the patterns of a comma-separated list that match none of the `values`.
+fn unused_patterns<'a>(list: &'a str, values: &BTreeSet<&str>) -> Vec<&'a str> {
     let is_unused = |glob: &&str| {
         let filter = format!("key~{glob}").parse::<Filter>();
         !filter.is_ok_and(|filter| values.iter().any(|known| filter.accepts(|_| known)))
     };
-    let unused: Vec<&str> = if filter.is_pattern() {
-        value.split(',').map(str::trim).filter(is_unused).collect()
-    } else {
-        vec![value]
-    };
-    let compared = &unused[..unused.len().min(COMPARED_ITEMS_MAX)];
-    let globs: Vec<_> = compared
-        .iter()
-        .flat_map(|typed| undecorate(typed))
-        .collect();
-    let is_decorated = |known: &str| {
+    list.split(',').map(str::trim).filter(is_unused).collect()
+}
+
+/// Returns the first value that one of the `typed` items matches after [`undecorate`].
+fn find_decorated<'a>(typed: &[&str], values: &BTreeSet<&'a str>) -> Option<&'a str> {
+    let globs: Vec<_> = typed.iter().flat_map(|item| undecorate(item)).collect();
+    values.iter().copied().find(|known| {
         let known = known.to_lowercase();
         !known.is_empty() && globs.iter().any(|glob| matches(glob, &known))
-    };
-    let is_similar = |known: &str| compared.iter().any(|typed| is_near_miss(typed, known));
-    let find = |is_meant: &dyn Fn(&str) -> bool| {
-        let meant = values.iter().find(|known| is_meant(known));
-        meant.map(|known| (*known).to_owned())
-    };
-    let patterns = || {
-        unused
-            .iter()
-            .filter(|_| filter.is_pattern())
-            .map(|glob| (*glob).to_owned())
-    };
-    let foreign = || patterns().find(|glob| glob.contains(FOREIGN_SYNTAX));
-    find(&is_decorated)
-        .map(Cause::DecoratedValue)
-        .or_else(|| foreign().map(Cause::ForeignPattern))
-        .or_else(|| match similar {
-            SimilarValues::Find => find(&is_similar).map(Cause::SimilarValue),
-            SimilarValues::Skip => None,
-        })
-        .or_else(|| patterns().next().map(Cause::UnusedPattern))
+    })
 }
 
 /// Returns whether `typed` is probably a typo of `known`: ignoring case and punctuation, they

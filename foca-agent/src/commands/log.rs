@@ -12,11 +12,11 @@ use crate::cli::client_args::{EVENT_TYPES, LogOptions, resolve_alias};
 use crate::client::connection::{Agent, parse};
 use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
-use crate::client::schema::{Entry, MemberRef};
+use crate::client::schema::Entry;
 use crate::client::selector::Selector;
 use crate::peer_api::forget::{forgotten, is_copy, parse_forget_members};
 use crate::util::member_names::with_name;
-use crate::util::time::date;
+use crate::util::time::{date, seconds_rounded_up};
 
 /// The default of `--since`. It exceeds any agent's uptime, so the whole history is shown.
 const SINCE_DEFAULT: Duration = Duration::from_secs(u32::MAX as u64);
@@ -29,28 +29,18 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     } else {
         print_text
     };
-    let since =
-        crate::util::time::seconds_rounded_up(options.since.unwrap_or(SINCE_DEFAULT)).to_string();
+
+    let since = seconds_rounded_up(options.since.unwrap_or(SINCE_DEFAULT)).to_string();
     let follow = options.follow.to_string();
     let route = selector.route("/v1/events", &[("since", &since), ("follow", &follow)]);
+
     let mut history = String::new();
     read(&agent, &route, |data, entry| {
-        let is_selected =
-            |member_ref: &MemberRef| selector.matches_name(&member_ref.name, &member_ref.addr);
-        let has_type = options.types.is_empty() || options.types.contains(&entry.event);
-        // An entry without a member reports a gap, which may hide any event.
-        if entry
-            .member
-            .as_ref()
-            .is_some_and(|member| !has_type || !is_selected(member))
-        {
+        if !is_shown(entry, options, &selector) {
             return Ok(());
         }
-        let name = entry.name.as_deref().unwrap_or_default();
         let line = if options.client.json {
             format!("{data}\n")
-        } else if is_copy(name, &payload(entry)) {
-            return Ok(());
         } else {
             format!("{}\n", describe(entry))
         };
@@ -63,27 +53,45 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     if options.follow {
         return Err(closed());
     }
+
     // Print only after reading everything, because the agent disconnects slow readers such as
     // pagers.
     print(&history)?;
     if history.is_empty() && !options.selectors.is_empty() {
         // The name may be misspelt.
-        let when = options.since.map_or("", |_| " in that time");
-        let what = if options.types.is_empty() {
-            "nothing"
-        } else {
-            "no such event"
-        };
-        let mut words = options.selectors.iter().map(|word| resolve_alias(word));
-        let tip = words.find(|word| EVENT_TYPES.contains(word));
-        let tip = tip.map_or_else(String::new, |word| {
-            format!("; did you mean `--type {word}`?")
-        });
-        let selectors = options.selectors.join(" ");
-        let message = format!("{what} happened to {selectors}{when}{tip}");
+        let message = describe_no_events(options);
         note(selector.explain_no_match(&message, &agent.all_members()?));
     }
     Ok(())
+}
+
+fn is_shown(entry: &Entry, options: &LogOptions, selector: &Selector<'_>) -> bool {
+    let has_type = options.types.is_empty() || options.types.contains(&entry.event);
+    // An entry without a member reports a gap, which may hide any event.
+    let is_selected = entry
+        .member
+        .as_ref()
+        .is_none_or(|member| has_type && selector.matches_name(&member.name, &member.addr));
+
+    let name = entry.name.as_deref().unwrap_or_default();
+    is_selected && (options.client.json || !is_copy(name, &payload(entry)))
+}
+
+/// Says that the selectors match no event, and suggests `--type` if one of them names a type.
+fn describe_no_events(options: &LogOptions) -> String {
+    let when = options.since.map_or("", |_| " in that time");
+    let what = if options.types.is_empty() {
+        "nothing"
+    } else {
+        "no such event"
+    };
+    let mut words = options.selectors.iter().map(|word| resolve_alias(word));
+    let tip = words.find(|word| EVENT_TYPES.contains(word));
+    let tip = tip.map_or_else(String::new, |word| {
+        format!("; did you mean `--type {word}`?")
+    });
+    let selectors = options.selectors.join(" ");
+    format!("{what} happened to {selectors}{when}{tip}")
 }
 
 /// Reads the agent's event stream, and calls `on_event` with each event, both as raw JSON and

@@ -19,16 +19,8 @@ use crate::util::time::{age, now};
 pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let selector = Selector::parse(&options.selectors, &agent)?;
-    if selector.filters.iter().any(|filter| filter.accepts(|_| "")) {
-        // Warn about a mistaken filter. It is harmless in a listing, but a script may act on the
-        // result.
-        let members = agent.all_members()?;
-        let findings = selector.check_filters(&members);
-        findings
-            .iter()
-            .filter(|finding| finding.is_error())
-            .for_each(warn);
-    }
+    warn_about_filters(&agent, &selector)?;
+
     // Apply `--state` here rather than in the agent, to distinguish a filter that matches no member
     // from one whose members are all in other states.
     let includes_left = options.all || !options.state.is_empty();
@@ -38,8 +30,44 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
         &[("state", "alive,suspect,down")]
     };
     let text = agent.request_text(&selector.route("/v1/members", states), "")?;
-    let mut list: MemberList = parse(&text)?;
-    if let Some(word) = selector.first_unknown_name(&list.members) {
+    let list: MemberList = parse(&text)?;
+    check_names(&selector, &list.members, includes_left)?;
+
+    let is_unmatched = list.members.is_empty() && !selector.filters.is_empty();
+    print_selected(options, &selector, list.members, &text)?;
+    if !is_unmatched {
+        return Ok(());
+    }
+
+    // A misspelt filter must not look like success.
+    let hint = if includes_left { "" } else { LEFT_MEMBERS_HINT };
+    let message = format!("{NO_FILTER_MATCH}{hint}");
+    Err(Failure::WhichMember(
+        selector.explain_no_match(&message, &agent.all_members()?),
+    ))
+}
+
+/// Warns about a mistaken filter that selects too many members. It is harmless in a listing, but a
+/// script may act on the result.
+fn warn_about_filters(agent: &Agent, selector: &Selector<'_>) -> Result<(), Failure> {
+    let accepts_untagged = selector.filters.iter().any(|filter| filter.accepts(|_| ""));
+    if accepts_untagged {
+        let findings = selector.check_filters(&agent.all_members()?);
+        findings
+            .iter()
+            .filter(|finding| finding.is_error())
+            .for_each(warn);
+    }
+    Ok(())
+}
+
+/// Fails if the selector names a member that is not among `members`.
+fn check_names(
+    selector: &Selector<'_>,
+    members: &[Member],
+    includes_left: bool,
+) -> Result<(), Failure> {
+    if let Some(word) = selector.first_unknown_name(members) {
         let message = if !selector.filters.is_empty() {
             format!("{} and has such tags", unknown_name(word))
         } else if includes_left {
@@ -49,30 +77,31 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
         };
         return Err(Failure::WhichMember(message));
     }
-    let is_unmatched = list.members.is_empty() && !selector.filters.is_empty();
+    Ok(())
+}
+
+/// Prints the `members` that have a selected name and state. `json` is the response that lists
+/// them, which may have fields that this version does not know.
+fn print_selected(
+    options: &MembersOptions,
+    selector: &Selector<'_>,
+    mut members: Vec<Member>,
+    json: &str,
+) -> Result<(), Failure> {
     let is_selected = |name: &str, addr: &str, state: &str| {
         let has_state =
             options.state.is_empty() || options.state.iter().any(|other| other == state);
         has_state && selector.matches_name(name, addr)
     };
-    list.members
-        .retain(|member| is_selected(&member.name, &member.addr, &member.state));
+    members.retain(|member| is_selected(&member.name, &member.addr, &member.state));
+
     if !options.client.json {
-        print_text(&table(&list.members, now(), stdout().is_terminal()))?;
+        print_text(&table(&members, now(), stdout().is_terminal()))
     } else if selector.names.is_empty() && options.state.is_empty() {
-        print_json(&text)?;
+        print_json(json)
     } else {
-        print_json(&format!("{}\n", filter_json(&text, is_selected)?))?;
+        print_json(&format!("{}\n", filter_json(json, is_selected)?))
     }
-    if !is_unmatched {
-        return Ok(());
-    }
-    // A misspelt filter must not look like success.
-    let hint = if includes_left { "" } else { LEFT_MEMBERS_HINT };
-    let message = format!("{NO_FILTER_MATCH}{hint}");
-    Err(Failure::WhichMember(
-        selector.explain_no_match(&message, &agent.all_members()?),
-    ))
 }
 
 /// Parses the agent's JSON member list, and returns it with only the members that `is_selected`

@@ -69,6 +69,21 @@ pub(crate) struct Pull<I> {
     expected: usize,
 }
 
+impl<I: PartialEq> Pull<I> {
+    /// Returns whether a fragment of other content may replace what has been received so far.
+    ///
+    /// Two responders would keep discarding each other's fragments, and so would a patch and the
+    /// whole value. Once we have part of that, we ask for no patch.
+    fn may_restart_with(&self, fragment: &Fragment<'_, I>, from: &Peer<I>) -> bool {
+        let Some(partial) = &self.partial else {
+            return true;
+        };
+        let is_unasked = self.from.as_ref().is_some_and(|asked| asked.id != from.id);
+        let is_patch_after_whole = partial.base == 0 && fragment.base.unwrap_or(0) > 0;
+        !is_unasked && !is_patch_after_whole
+    }
+}
+
 /// A partly received value.
 struct Partial<I> {
     owner: I,
@@ -84,7 +99,36 @@ struct Partial<I> {
     requested_offset: usize,
 }
 
-impl<I> Partial<I> {
+impl<I: Clone + PartialEq> Partial<I> {
+    /// Creates an empty buffer for the content that `fragment` is a part of.
+    fn new(fragment: &Fragment<'_, I>) -> Self {
+        Self {
+            owner: fragment.owner.clone(),
+            version: fragment.version,
+            base: fragment.base.unwrap_or(0),
+            total: fragment.total,
+            bytes: Vec::new(),
+            early: BTreeMap::new(),
+            requested_offset: 0,
+        }
+    }
+
+    /// Returns whether `fragment` is a part of the same content.
+    fn matches(&self, fragment: &Fragment<'_, I>) -> bool {
+        self.owner == fragment.owner
+            && self.version == fragment.version
+            && self.base == fragment.base.unwrap_or(0)
+            && self.total == fragment.total
+    }
+
+    /// Returns whether `fragment` is the last one that the most recent request asked for.
+    fn ends_response(&self, fragment: &Fragment<'_, I>) -> bool {
+        let datagrams = usize::from(datagrams_from(self.requested_offset));
+        let requested_end = self.requested_offset + fragment.bytes.len() * datagrams;
+        let is_requested = (self.requested_offset..requested_end).contains(&fragment.offset);
+        is_requested && fragment.offset + fragment.bytes.len() >= requested_end.min(self.total)
+    }
+
     /// Adds a fragment, and returns whether `bytes` has grown.
     fn insert(&mut self, offset: usize, bytes: &[u8]) -> bool {
         let len = self.bytes.len();
@@ -328,31 +372,15 @@ impl<I: Clone + PartialEq> Pulls<I> {
             }
         }
 
-        let base = fragment.base.unwrap_or(0);
-        let is_same = |partial: &&mut Box<Partial<I>>| {
-            partial.owner == fragment.owner
-                && (partial.version, partial.base, partial.total)
-                    == (fragment.version, base, fragment.total)
-        };
-        let is_other = pull.partial.as_mut().filter(is_same).is_none();
+        let is_other = !pull
+            .partial
+            .as_ref()
+            .is_some_and(|partial| partial.matches(&fragment));
         if is_other {
-            // Two responders would keep discarding each other's fragments, and so would a patch and
-            // the whole value. Once we have part of that, we ask for no patch.
-            let is_unasked = pull.from.as_ref().is_some_and(|asked| asked.id != from.id);
-            if let Some(partial) = &pull.partial
-                && (is_unasked || partial.base == 0 && base > 0)
-            {
+            if !pull.may_restart_with(&fragment, from) {
                 return None;
             }
-            pull.partial = Some(Box::new(Partial {
-                owner: fragment.owner.clone(),
-                version: fragment.version,
-                base,
-                total: fragment.total,
-                bytes: Vec::new(),
-                early: BTreeMap::new(),
-                requested_offset: 0,
-            }));
+            pull.partial = Some(Box::new(Partial::new(&fragment)));
         }
 
         let partial = pull.partial.as_mut()?;
@@ -365,12 +393,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
 
         // Request more after the last datagram of a response, even if earlier ones were lost, or
         // after a fragment of another version.
-        let end = fragment.offset + fragment.bytes.len();
-        let expected = usize::from(datagrams_from(partial.requested_offset));
-        let requested_end = partial.requested_offset + fragment.bytes.len() * expected;
-        let is_last =
-            fragment.offset >= partial.requested_offset && end >= requested_end.min(partial.total);
-        if is_last && fragment.offset < requested_end || is_other && fragment.offset > 0 {
+        if partial.ends_response(&fragment) || is_other && fragment.offset > 0 {
             pull.from = Some(from.clone());
             pull.attempts = 0;
             self.enqueue(key);

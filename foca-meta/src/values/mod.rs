@@ -13,6 +13,7 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Member};
 use crate::gossip::Replica;
 use crate::outbox::Peer;
 use crate::store::Item;
+use crate::store::key::Key;
 use crate::values::backoff::Backoff;
 use crate::values::rate_limit::RateLimit;
 use crate::wire::entry::{Fragment, Version};
@@ -228,36 +229,18 @@ impl<I: Identity> Values<I> {
         replica: &mut Replica<I>,
         foca: &mut Foca<I, C, B>,
     ) {
-        let Replica { store, pulls, .. } = replica;
         let owner = fragment.owner.clone();
         let version = fragment.version;
-        let key = store.hashes.member_key(foca.codec(), owner.addr());
+        let key = replica.store.hashes.member_key(foca.codec(), owner.addr());
         // Metadata often arrives before the join of its owner, which is then not a member yet.
         let member = foca.member(owner.addr());
         let is_active = member.is_some_and(|member| member.id == owner && member.state.is_active());
         let is_listed = member.is_some_and(|member| member.id.generation() >= owner.generation());
-
-        // A late or duplicated response must not disturb the pull of a later version.
-        let is_repeat = |known: &&Item<I>| known.owner == owner && known.version >= version;
-        let known = store.any(key).filter(is_repeat);
-        let is_late = known.is_some_and(|known| pulls.awaits_later(key, known.version));
-        if is_late || is_useless_patch(&fragment, store.any(key)) {
+        let has_departed = is_listed && !is_active;
+        if !Self::admit_fragment(key, &fragment, has_departed, replica) {
             return;
         }
 
-        let is_stale = store.any(key).is_some_and(|known| {
-            known.owner.generation() >= owner.generation()
-                && (known.owner != owner || known.version > version)
-        });
-        // We never adopt a peer's copy of our own metadata; only its version matters (META-8).
-        if key == replica.local_key || is_listed && !is_active || is_stale {
-            pulls.remove(key);
-            return;
-        }
-
-        if !replica.admit(key, fragment.total) {
-            return;
-        }
         foca.note_extended(&owner);
         let Some(content) = replica.pulls.assemble(key, from, fragment) else {
             return;
@@ -295,6 +278,40 @@ impl<I: Identity> Values<I> {
             // membership update may take another gossip interval to get here.
             foca.merge(now, [Member::alive(owner)]);
         }
+    }
+
+    /// Returns whether a fragment is worth assembling, and there is room for its value. Cancels the
+    /// pull of a value that would never be stored.
+    fn admit_fragment(
+        key: Key,
+        fragment: &Fragment<'_, I>,
+        has_owner_departed: bool,
+        replica: &mut Replica<I>,
+    ) -> bool {
+        let Replica { store, pulls, .. } = replica;
+        let (owner, version) = (&fragment.owner, fragment.version);
+        let known = store.any(key);
+
+        // A late or duplicated response must not disturb the pull of a later version.
+        let is_late = known.is_some_and(|known| {
+            let is_repeat = known.owner == *owner && known.version >= version;
+            is_repeat && pulls.awaits_later(key, known.version)
+        });
+        if is_late || is_useless_patch(fragment, known) {
+            return false;
+        }
+
+        let is_stale = known.is_some_and(|known| {
+            known.owner.generation() >= owner.generation()
+                && (known.owner != *owner || known.version > version)
+        });
+        // We never adopt a peer's copy of our own metadata; only its version matters (META-8).
+        if key == replica.local_key || has_owner_departed || is_stale {
+            pulls.remove(key);
+            return false;
+        }
+
+        replica.admit(key, fragment.total)
     }
 }
 

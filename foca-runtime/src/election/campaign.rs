@@ -11,6 +11,7 @@ use crate::Addressable;
 use crate::election::Context;
 use crate::election::campaign_id::{CampaignId, Candidacies, Dropped};
 use crate::election::demotions::Demotions;
+use crate::election::down_peers::DownPeer;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Position, Records, Tally};
 use crate::election::reachability::ReachabilityCheck;
@@ -179,6 +180,42 @@ impl<I: Addressable> Campaign<I> {
                     && !self.demotions.contains(position.addr)
             });
         !ahead.any(is_in_line) && is_in_line(own)
+    }
+
+    /// Demotes a new or returning peer, if this node leads (LEAD-5).
+    ///
+    /// Only one side of a partition has a quorum, so its leader need not guess who was cut off. It
+    /// keeps every such peer behind itself, whatever the peer's clock.
+    pub(crate) fn on_up_with_quorum(
+        &mut self,
+        addr: MemberKey,
+        rank: Option<u64>,
+        records: &Records<I>,
+        reachability: &ReachabilityCheck<I>,
+    ) {
+        if self.turn == Turn::Led && self.prospect(records, reachability, Some(addr)).is_some() {
+            let rank = rank.unwrap_or_default().max(records.own_position.rank);
+            self.demotions.insert(Position::new(rank, addr));
+        }
+    }
+
+    /// Demotes a returning peer if this node is first, or pauses if this node was probably the one
+    /// that was cut off (LEAD-5). The other side has then had a leader, and is about to demote it.
+    pub(crate) fn on_return_without_quorum(
+        &mut self,
+        now: Instant,
+        position: Position,
+        peer: &DownPeer,
+        records: &Records<I>,
+    ) {
+        if peer.was_isolated {
+            self.paused_at = Some(now);
+        } else if peer.was_in_minority() {
+            self.paused_at = Some(now);
+            self.demotions.defer(now, position);
+        } else if self.is_first(records, Some(position.addr)) {
+            self.demotions.insert(position);
+        }
     }
 
     /// Returns whether this node and the active candidates that `counts` accepts make a quorum.

@@ -119,29 +119,9 @@ impl<I: Addressable> Campaigns<I> {
         let applies = |campaign: &&mut Campaign<I>| campaign.accepts(id) != Some(false);
         for campaign in self.all.iter_mut().filter(applies) {
             if campaign.has_quorum() {
-                // Only one side of a partition has a quorum, so its leader need not guess who was
-                // cut off. It keeps every such peer behind itself, whatever the peer's clock.
-                if campaign.turn == Turn::Led
-                    && campaign
-                        .prospect(records, reachability, Some(addr))
-                        .is_some()
-                {
-                    let rank = rank.unwrap_or_default().max(records.own_position.rank);
-                    campaign.demotions.insert(Position::new(rank, addr));
-                }
+                campaign.on_up_with_quorum(addr, rank, records, reachability);
             } else if let Some((peer, rank)) = down_peer.zip(rank) {
-                if peer.was_isolated || peer.was_in_minority() {
-                    // The other side of the partition has had a leader, and is about to demote us.
-                    campaign.paused_at = Some(now);
-                }
-                if peer.was_isolated {
-                    continue;
-                }
-                if peer.was_in_minority() {
-                    campaign.demotions.defer(now, Position::new(rank, addr));
-                } else if campaign.is_first(records, Some(addr)) {
-                    campaign.demotions.insert(Position::new(rank, addr));
-                }
+                campaign.on_return_without_quorum(now, Position::new(rank, addr), peer, records);
             }
         }
     }

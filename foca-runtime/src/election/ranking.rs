@@ -211,69 +211,128 @@ pub(crate) struct Tally<I> {
     pub(crate) has_withdrawn: bool,
 }
 
+/// A member that the filter accepts, with its place in the line of succession.
+type Candidate<'a, I> = (Position, &'a MemberView<I>);
+
 impl<I: Addressable> Standings<I> {
+    /// Applies a candidate filter, and decides who leads.
     pub(crate) fn tally(&self, is_candidate: &dyn Fn(&MemberView<I>) -> bool) -> Tally<I> {
-        let quorum = self.quorum;
-        let records = &*self.records;
-        let mut candidates: Vec<_> = self
-            .view
+        let candidates = self.line_of_succession(is_candidate);
+        let accepted: BTreeSet<_> = candidates
             .iter()
-            .filter(|member| is_candidate(member))
-            .map(|member| (records.position(member), member))
+            .map(|(position, _)| position.addr)
             .collect();
-        candidates.sort_unstable_by_key(|(position, _)| *position);
-        let own = records.own_position;
-        let me = self.view.me();
-        let accepted = BTreeSet::from_iter(candidates.iter().map(|(position, _)| position.addr));
-        let is_witness = |addr| accepted.contains(&addr);
-        let peers = records.peers.iter().map(|(addr, peer)| (*addr, &peer.id));
-        let candidacies = peers
-            .chain(me.map(|me| (own.addr, &me.id)))
-            .filter_map(|(addr, id)| {
-                Some((addr, (self.view.get(id.addr())?.clone(), is_witness(addr))))
-            });
-        let claim = |dropped: &Dropped<I>| dropped.claim(is_candidate);
-        let is_running = is_witness(own.addr);
-        let passed_over = candidates
-            .iter()
-            .map(|(position, _)| *position)
-            .take_while(|position| {
-                records.is_passed_over(*position, quorum, is_witness)
-                    || is_running && self.demoted_newcomers.contains(&position.addr)
-            });
-        let passed_over: Vec<_> = passed_over.collect();
+        let is_accepted = |addr| accepted.contains(&addr);
+        let is_own_accepted = is_accepted(self.records.own_position.addr);
+
+        // The first candidate that is not passed over leads, if it has a quorum and its handover
+        // is done. Until then, there is no leader (LEAD-1).
+        let passed_over = self.passed_over(&candidates, &accepted);
         let first = candidates.get(passed_over.len());
-        let reachable = candidates
-            .iter()
-            .filter(|(position, _)| !self.unreachable.contains(&position.addr));
-        let leader = first
-            .filter(|_| reachable.count() >= quorum)
-            .filter(|(position, _)| self.is_handover_done(*position, is_candidate, is_witness));
-        let own_generation = me.map_or(0, |me| me.id.generation());
-        let legacy_successor = candidates
-            .iter()
-            .filter(|(_, member)| is_running && !member.is_me)
-            .map(|(position, _)| position)
-            .filter(|position| self.lacks_record(&position.addr))
-            .map(|position| position.rank)
-            .find(|generation| *generation >= own_generation);
-        let recorded = accepted.iter().filter_map(|addr| records.peers.get(addr));
-        let is_leader_absent = leader.is_some_and(|(Position { addr, .. }, member)| {
-            !member.is_me && member.value().is_some() && self.lacks_record(addr)
+        let leader = first.filter(|(position, _)| {
+            self.has_quorum(&candidates)
+                && self.is_handover_done(*position, is_candidate, is_accepted)
         });
+
+        // Candidates without an election record cannot read ranks (LEAD-9).
+        let legacy_successor = if is_own_accepted {
+            self.legacy_successor(&candidates)
+        } else {
+            None
+        };
+        let is_leader_absent = leader.is_some_and(|(position, member)| {
+            !member.is_me && member.value().is_some() && self.lacks_record(&position.addr)
+        });
+
+        let is_own_first = first.is_some_and(|(_, member)| member.is_me);
+        let claim = |dropped: &Dropped<I>| dropped.claim(is_candidate);
         Tally {
-            overtaken: first
-                .is_some_and(|(_, member)| member.is_me)
-                .then_some(passed_over),
-            has_withdrawn: !is_running && self.announced.as_ref().is_some_and(is_candidate),
-            candidacies: candidacies.collect(),
+            overtaken: is_own_first.then_some(passed_over),
+            has_withdrawn: !is_own_accepted && self.announced.as_ref().is_some_and(is_candidate),
+            candidacies: self.candidacies(&accepted),
             duplicates: self.dropped.iter().filter_map(claim).collect(),
             is_leader_absent,
             candidates: candidates.len(),
             leader: leader.map(|(_, member)| (*member).clone()),
-            token_floor: recorded.map(|peer| peer.record.token).max().unwrap_or(0),
+            token_floor: self.token_floor(&accepted),
             legacy_successor,
         }
+    }
+
+    /// Returns the active members that the filter accepts, with the lowest position first.
+    fn line_of_succession(
+        &self,
+        is_candidate: &dyn Fn(&MemberView<I>) -> bool,
+    ) -> Vec<Candidate<'_, I>> {
+        let mut candidates: Vec<_> = self
+            .view
+            .iter()
+            .filter(|member| is_candidate(member))
+            .map(|member| (self.records.position(member), member))
+            .collect();
+        candidates.sort_unstable_by_key(|(position, _)| *position);
+        candidates
+    }
+
+    /// Returns the candidates at the front of the line that the election skips (LEAD-3, LEAD-4).
+    fn passed_over(
+        &self,
+        candidates: &[Candidate<'_, I>],
+        accepted: &BTreeSet<MemberKey>,
+    ) -> Vec<Position> {
+        let records = &*self.records;
+        let is_accepted = |addr| accepted.contains(&addr);
+        // Only a candidate's demotions count, and that goes for this node's too.
+        let may_demote = is_accepted(records.own_position.addr);
+        candidates
+            .iter()
+            .map(|(position, _)| *position)
+            .take_while(|position| {
+                records.is_passed_over(*position, self.quorum, is_accepted)
+                    || may_demote && self.demoted_newcomers.contains(&position.addr)
+            })
+            .collect()
+    }
+
+    fn has_quorum(&self, candidates: &[Candidate<'_, I>]) -> bool {
+        let reachable = candidates
+            .iter()
+            .filter(|(position, _)| !self.unreachable.contains(&position.addr));
+        reachable.count() >= self.quorum
+    }
+
+    /// Returns the generation of the next candidate behind this node that publishes no record.
+    fn legacy_successor(&self, candidates: &[Candidate<'_, I>]) -> Option<u64> {
+        let own_generation = self.view.me().map_or(0, |me| me.id.generation());
+        // Without a record, a member's rank is its generation.
+        candidates
+            .iter()
+            .filter(|(position, member)| !member.is_me && self.lacks_record(&position.addr))
+            .map(|(position, _)| position.rank)
+            .find(|generation| *generation >= own_generation)
+    }
+
+    /// Returns the filter's verdicts on this node and each participant. The campaign keeps them,
+    /// because the driver must not run the filter.
+    fn candidacies(&self, accepted: &BTreeSet<MemberKey>) -> Candidacies<I> {
+        let records = &*self.records;
+        let peers = records.peers.iter().map(|(addr, peer)| (*addr, &peer.id));
+        let own = self.view.me().map(|me| (records.own_position.addr, &me.id));
+        peers
+            .chain(own)
+            .filter_map(|(addr, id)| {
+                let member = self.view.get(id.addr())?.clone();
+                Some((addr, (member, accepted.contains(&addr))))
+            })
+            .collect()
+    }
+
+    /// Returns the greatest fencing token that an accepted peer has published, or 0.
+    fn token_floor(&self, accepted: &BTreeSet<MemberKey>) -> u64 {
+        let peers = accepted
+            .iter()
+            .filter_map(|addr| self.records.peers.get(addr));
+        peers.map(|peer| peer.record.token).max().unwrap_or(0)
     }
 
     /// Returns whether a peer has had time to publish an election record, and has not.

@@ -137,31 +137,24 @@ impl<I: Addressable> Publisher<I> {
         let Some(Member { id, state, .. }) = member.filter(|member| member.state.is_active())
         else {
             let has_left = member.is_some_and(|member| member.state == State::Left);
-            let reason = if has_left {
-                GoneReason::Left
-            } else {
-                GoneReason::Down
-            };
-            let isolation = &node.diagnostics().isolation;
-            let is_isolated = isolation.is_isolated(node.now(), node.config().probe_period);
-            return self.remove(node.now(), addr, reason, is_isolated);
+            return self.remove_inactive(node, addr, has_left);
         };
+
         let current = treap::get(&self.view.tree, addr).cloned();
         let same = current.as_deref().filter(|current| current.id == *id);
         let (meta, hidden_tag) = node.meta_bytes(addr).map(split_hidden).unzip();
         let hidden_tag = hidden_tag.flatten();
-        // Fall back to the known value: a later generation's value can displace it in the store
-        // before that generation is active, and a false failure can drop it.
-        let meta = meta.or_else(|| {
-            let known = same.or_else(|| self.departed.get(id))?;
-            Some(Arc::clone(known.metadata()?.bytes()))
-        });
+        let meta = meta.or_else(|| self.last_known_value(id, same));
+
+        // A new process is pending until its metadata arrives.
         if meta.is_some() || is_me {
             self.pending.remove(addr);
         } else if same.is_none() && self.awaits_metadata && node.meta().is_some() {
             self.pending.insert(node.now(), addr);
         }
         let is_pending = self.pending.contains(addr);
+
+        // The entry stays, but the peer's hidden election record may have changed.
         if let Some(same) = same
             && (same.state, same.is_me, same.is_pending()) == (state, is_me, is_pending)
             && same.value() == meta.as_deref()
@@ -175,6 +168,7 @@ impl<I: Addressable> Publisher<I> {
             }
             return;
         }
+
         let next = match &current {
             None => MemberView::new(id.clone(), state, is_me),
             Some(current) => current.successor(id.clone(), state, is_me),
@@ -186,6 +180,32 @@ impl<I: Addressable> Publisher<I> {
             hidden_tag,
         });
         self.insert(node.now(), next, current.as_ref());
+    }
+
+    /// Removes the entry of a member that has left, is down, or is no longer in the member table.
+    fn remove_inactive<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        node: &Node<I, C, B>,
+        addr: &I::Addr,
+        has_left: bool,
+    ) {
+        let reason = if has_left {
+            GoneReason::Left
+        } else {
+            GoneReason::Down
+        };
+        let isolation = &node.diagnostics().isolation;
+        let is_isolated = isolation.is_isolated(node.now(), node.config().probe_period);
+        self.remove(node.now(), addr, reason, is_isolated);
+    }
+
+    /// Returns the metadata that the view has for a process, in its `active` or departed entry.
+    ///
+    /// The store may lack it: a later generation's value can displace it before that generation is
+    /// active, and a false failure can drop it.
+    fn last_known_value(&self, id: &I, active: Option<&MemberView<I>>) -> Option<Arc<[u8]>> {
+        let known = active.or_else(|| self.departed.get(id))?;
+        Some(Arc::clone(known.metadata()?.bytes()))
     }
 
     /// Replaces the view entry `current` with `next`, and updates the departed list for the member

@@ -8,6 +8,7 @@ use foca_core::Instant;
 
 use super::cluster::Cluster;
 use super::invariant::Invariant;
+use super::process::Process;
 
 /// Probe periods within which a published change reaches a connected member. If gossip misses it,
 /// that allows for five anti-entropy rounds, some of which go to unhealthy peers.
@@ -73,13 +74,8 @@ impl Staleness {
                 };
 
                 let version = member.tag("version").parse::<usize>().ok();
-                let key = (owner.addr, id.generation());
-                let adopted_at = &*self.adopted_at.entry(key).or_insert(now);
-                let since =
-                    version.map_or(Some(adopted_at), |version| owner.replaced_at.get(version));
-                // A graceful leave flushes only the changes that were made before it.
-                let since = since.filter(|_| owner.leaving.is_none());
-                if since.is_some_and(|since| now > self.listed_since.max(*since) + *limit) {
+                let since = self.outdated_since(now, owner, id.generation(), version);
+                if since.is_some_and(|since| now > self.listed_since.max(since) + *limit) {
                     stale = Some((*observer, *host, version, owner.replaced_at.len(), *limit));
                 }
             }
@@ -96,6 +92,28 @@ impl Staleness {
                 "{observer} has version {version:?} of {latest} of the tags of {host}, outdated for {limit:?}"
             );
             cluster.violate(Invariant::Staleness, seen);
+        }
+    }
+
+    /// Returns since when an observer should have had later tags of `owner` than `version`, which
+    /// is `None` if it has none. Notes the first time at which it is called for a generation.
+    fn outdated_since(
+        &mut self,
+        now: Instant,
+        owner: &Process,
+        generation: u64,
+        version: Option<usize>,
+    ) -> Option<Instant> {
+        let key = (owner.addr, generation);
+        let adopted_at = *self.adopted_at.entry(key).or_insert(now);
+
+        // A graceful leave flushes only the changes that were made before it.
+        if owner.leaving.is_some() {
+            return None;
+        }
+        match version {
+            Some(version) => owner.replaced_at.get(version).copied(),
+            None => Some(adopted_at),
         }
     }
 }

@@ -82,15 +82,7 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
         run.advance(run.tick);
         let now = run.cluster.now();
 
-        let mut leaderless = None;
-        for (election, previous) in previous.iter_mut().enumerate() {
-            let leaders = run.cluster.leaders_of(election);
-            if !has_leader(&run.cluster, election, &healthy, &leaders, previous) {
-                leaderless = Some(format!("{leaders:?} lead {election} after {previous:?}"));
-            }
-            *previous = leaders;
-        }
-
+        let leaderless = find_leaderless(&run.cluster, &healthy, &mut previous);
         let elects_by = calm_at.max(staleness(run).listed_since) + elects_within + tolerance;
         let lapse = if let Some((observer, host)) = staleness(run).unlisted {
             let seen = format!("{observer} does not list {host}");
@@ -115,6 +107,24 @@ fn expect(run: &mut Run<'_>, healthy: Vec<u16>, lasts: Duration, not_before: Ins
         holds_since = now;
     }
     true
+}
+
+/// Describes an election that lacks a leader, if there is one. Replaces the `previous` leaders of
+/// every election with the current ones.
+fn find_leaderless(
+    cluster: &Cluster<'_>,
+    healthy: &[u16],
+    previous: &mut [Vec<u16>],
+) -> Option<String> {
+    let mut leaderless = None;
+    for (election, previous) in previous.iter_mut().enumerate() {
+        let leaders = cluster.leaders_of(election);
+        if !has_leader(cluster, election, healthy, &leaders, previous) {
+            leaderless = Some(format!("{leaders:?} lead {election} after {previous:?}"));
+        }
+        *previous = leaders;
+    }
+    leaderless
 }
 
 /// Returns whether an election has the leader that the manual promises to the `healthy` members.
