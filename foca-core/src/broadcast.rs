@@ -68,9 +68,10 @@ pub struct TopicVersion<T, V> {
 
 impl<T: PartialEq, V: PartialOrd> PartialOrd for TopicVersion<T, V> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        match self.topic == other.topic {
-            true => self.version.partial_cmp(&other.version),
-            false => None,
+        if self.topic == other.topic {
+            self.version.partial_cmp(&other.version)
+        } else {
+            None
         }
     }
 }

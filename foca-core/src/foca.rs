@@ -434,17 +434,17 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         if datagram.len() > self.machine.config.datagram_bytes_max {
             return Err(Reject::TooLong);
         }
-        let (wire, opened) = match datagram.starts_with(&MAGIC) {
-            true if self.machine.accepts(Wire::Native) => {
-                (Wire::Native, self.envelope.open_at(now, datagram)?)
-            }
-            false if self.machine.accepts(Wire::Foca2) => {
-                let payload = datagram;
-                let is_old = false;
-                (Wire::Foca2, Opened { payload, is_old })
-            }
-            _ if datagram.len() < MAGIC.len() => return Err(Reject::TooShort),
-            _ => return Err(Reject::WrongWire),
+        let is_native = datagram.starts_with(&MAGIC);
+        let (wire, opened) = if is_native && self.machine.accepts(Wire::Native) {
+            (Wire::Native, self.envelope.open_at(now, datagram)?)
+        } else if !is_native && self.machine.accepts(Wire::Foca2) {
+            let payload = datagram;
+            let is_old = false;
+            (Wire::Foca2, Opened { payload, is_old })
+        } else if datagram.len() < MAGIC.len() {
+            return Err(Reject::TooShort);
+        } else {
+            return Err(Reject::WrongWire);
         };
         if let Some(is_sender) = is_sender {
             let header = self.machine.decode_header(wire, &mut &*opened.payload);

@@ -102,12 +102,12 @@ impl<T: Types> Machine<T> {
     ) -> Option<Slot> {
         let table = self.members.table();
         let departed = table.inactive_len() as u32;
-        let sample_len = match is_extra {
-            true => None,
-            false => self
-                .gossip
+        let sample_len = if is_extra {
+            None
+        } else {
+            self.gossip
                 .discovery
-                .next_sample_len(departed, &mut self.random),
+                .next_sample_len(departed, &mut self.random)
         };
 
         let mut left = sample_len.unwrap_or(1);

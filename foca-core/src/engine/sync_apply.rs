@@ -101,11 +101,12 @@ impl<T: Types> Machine<T> {
             return;
         }
         self.members.end_suspicion_by(slot, end);
-        let payload = match self.config.detector.buddy {
+        let payload = if self.config.detector.buddy {
             // The suspicion is written first; the other updates help partitions merge.
-            true => Payload::Usual,
+            Payload::Usual
+        } else {
             // An old suspicion may no longer be in the update queue.
-            false => Payload::ReceiverRecord,
+            Payload::ReceiverRecord
         };
         self.send_with(id, Message::Gossip, payload);
     }
