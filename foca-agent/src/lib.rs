@@ -32,7 +32,7 @@ mod srv;
 mod tags;
 mod util;
 
-pub use cli::compat::{Cli, Command, DemoOptions, MEMBERS_MAX, MEMBERS_MIN, Profile, RunOptions};
+pub use cli::public::{Cli, Command, DemoOptions, MEMBERS_MAX, MEMBERS_MIN, Profile, RunOptions};
 pub use commands::demo::demo;
 pub use commands::run::run;
 pub use daemon::lifecycle::LEAVE_TIME_MAX;

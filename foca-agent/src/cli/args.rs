@@ -1,4 +1,4 @@
-//! Command-line arguments. The subset that is public API, and must not grow, is in `compat`.
+//! Command-line arguments. The subset that is public API, and must not grow, is in `public`.
 
 use std::ffi::OsString;
 use std::num::NonZeroUsize;

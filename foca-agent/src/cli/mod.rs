@@ -3,12 +3,12 @@
 pub(crate) mod args;
 #[cfg(unix)]
 pub(crate) mod client_args;
-pub(crate) mod compat;
 pub(crate) mod config_file;
 pub(crate) mod effective_settings;
 #[cfg(unix)]
 pub(crate) mod handler_spec;
 pub(crate) mod profile;
+pub(crate) mod public;
 pub(crate) mod tuning;
 #[cfg(not(unix))]
 pub(crate) mod unix_only;
