@@ -125,6 +125,7 @@ pub(crate) fn lenient() -> Command {
     Arguments::command().mut_subcommand(RUN, |deferred| {
         AgentOptions::augment_args(Command::new(RUN))
             .about(deferred.get_about().cloned().unwrap_or_default())
+            .display_order(deferred.get_display_order())
     })
 }
 
