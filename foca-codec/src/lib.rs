@@ -1,4 +1,19 @@
+// These override the README's relative links, which lead nowhere in rustdoc.
+//! [`docs/PROTOCOL.md`]: #manual
+//!
 #![cfg_attr(feature = "postcard", doc = include_str!("../README.md"))]
+#![cfg_attr(
+    feature = "postcard",
+    doc = "
+## API overview
+
+* [`PostcardCodec`] encodes identities, and [`node_id!`] defines that of the agents.
+* [`CheckedEnvelope`] and [`SealedEnvelope`] protect the datagrams of a [`ClusterTag`].
+
+## Manual
+
+Paths such as `docs/GUIDE.md` name files in foca's source repository."
+)]
 #![cfg_attr(
     not(feature = "postcard"),
     doc = "Identity codecs and datagram envelopes for `foca-core`. See the README for an example."

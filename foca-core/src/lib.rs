@@ -1,4 +1,23 @@
+// These override the README's relative links, which lead nowhere in rustdoc.
+//! [`docs/MIGRATING.md`]: #manual
+//! [`docs/PROTOCOL.md`]: #manual
+//! [`docs/RULES.md`]: #manual
+//! [`examples/blocking_udp.rs`]: #manual
+//! [`examples/identity_golf.rs`]: #manual
+//! [`examples/tokio_udp.rs`]: #manual
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## API overview
+//!
+//! * [`Foca`] is the state machine. [`Foca::members`] and [`Foca::poll_event`] report each member's
+//!   [`State`], and [`Stats`] has the counters.
+//! * [`Identity`], [`Codec`] and [`Broadcasts`] adapt it to an application.
+//! * [`Settings`], [`Detector`], [`Wire`] and [`Rules`] configure it.
+//!
+//! ## Manual
+//!
+//! Paths such as `docs/GUIDE.md` name files in foca's source repository.
 #![no_std]
 #![forbid(unsafe_code)]
 // Small builds and builds without extensions leave some items unused.

@@ -1,4 +1,18 @@
+// These override the README's relative links, which lead nowhere in rustdoc.
+//! [`docs/OPERATING.md`]: #manual
+//! [`docs/SECURITY.md`]: #manual
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## API overview
+//!
+//! * [`StatusService`] has the routes, and [`serve`] runs it on a listener.
+//! * [`StatusService::with_extension`] and [`StatusService::with_host_check`] adapt it.
+//! * [`json`], [`Body`], [`Problem`] and [`Filter`] are for routes of your own.
+//!
+//! ## Manual
+//!
+//! Paths such as `docs/GUIDE.md` name files in foca's source repository.
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
 

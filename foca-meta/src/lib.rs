@@ -1,4 +1,24 @@
+// These override the README's relative links, which lead nowhere in rustdoc.
+//! [`docs/METADATA.md`]: #manual
+//! [`docs/PERFORMANCE.md`]: #manual
+//! [`docs/PROTOCOL.md`]: #manual
+//! [`docs/RULES.md`]: #manual
+//! [`examples/embassy`]: #manual
+//! [`examples/firmware`]: #manual
+//! [`examples/firmware/sizes`]: #manual
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## API overview
+//!
+//! * [`Meta`] is the state machine, and [`MetaSettings`] has its limits.
+//! * Metadata: [`Meta::set`], [`Meta::get`] and [`Meta::poll_change`].
+//! * User events: [`Meta::send_event`] and [`Meta::poll_user_event`].
+//! * Queries: [`Meta::query`], [`Meta::poll_query`], [`Meta::respond`] and [`Meta::poll_response`].
+//!
+//! ## Manual
+//!
+//! Paths such as `docs/GUIDE.md` name files in foca's source repository.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]

@@ -1,4 +1,9 @@
 #![doc = include_str!("../README.md")]
+//!
+//! ## API overview
+//!
+//! A [`Ring`] is built from [`RingNode`]s. [`Ring::owners`] looks up a key, and [`Ring::moved`]
+//! compares two rings.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]

@@ -1,4 +1,20 @@
+// These override the README's relative links, which lead nowhere in rustdoc.
+//! [`docs/GUIDE.md`]: #manual
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## API overview
+//!
+//! * [`Addresses`] and [`NodeConfig`] configure a node, and [`join()`] starts it.
+//! * [`Handle`] controls it: [`Handle::ready`], [`Handle::set_tag`], [`Handle::election`],
+//!   [`Handle::send_event`], [`Handle::query`] and [`Handle::leave_gracefully`].
+//! * [`Handle::view`] and [`Handle::watch`] give a [`View`], with a [`MemberView`] and a [`State`]
+//!   for each member.
+//! * [`foca_runtime`] documents the less common items.
+//!
+//! ## Manual
+//!
+//! Paths such as `docs/GUIDE.md` name files in foca's source repository.
 #![forbid(unsafe_code)]
 
 mod join;

@@ -1,5 +1,21 @@
+// These override the README's relative links, which lead nowhere in rustdoc.
+//! [`docs/GUIDE.md`]: #manual
+//! [`docs/SIMULATOR.md`]: #manual
+//!
 // The README's examples need the `runtime` feature.
 #![cfg_attr(feature = "runtime", doc = include_str!("../README.md"))]
+#![cfg_attr(
+    feature = "runtime",
+    doc = "
+## API overview
+
+* A [`Network`] runs [`Machine`]s over [`Link`]s, and [`levels`] has the machines for foca.
+* [`scenario`] runs scenario files, and [`check`] checks invariants under random faults.
+
+## Manual
+
+Paths such as `docs/GUIDE.md` name files in foca's source repository."
+)]
 #![cfg_attr(
     not(feature = "runtime"),
     doc = "A deterministic network simulator that runs in virtual time. Start with [`Network`]."
