@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Cluster, link, secs};
+use shared_map::DEFAULT_BYTES_PER_SECOND;
 
 const LIMIT: Duration = secs(600);
 
@@ -94,12 +95,18 @@ fn main() {
     print_row(5, 10_000, 1, 0);
     print_row(5, 10_000, 10, 0);
 
-    println!("\n| members | uplink | a burst is everywhere, s | false Downs | failed queries |");
-    for (members, kbits) in [(5, 64), (30, 1_000)] {
-        let mut cluster = Cluster::on_uplinks(1, members, kbits);
+    println!(
+        "\n| members | uplink | rate | a burst is everywhere, s | false Downs | failed queries |"
+    );
+    for (members, kbits, rate) in [
+        (5, 64, 4_000),
+        (30, 1_000, 62_500),
+        (30, 1_000, DEFAULT_BYTES_PER_SECOND),
+    ] {
+        let mut cluster = Cluster::on_uplinks_with_rate(1, members, kbits, rate);
         cluster.write(0, 500);
         let (seconds, failed) = cluster.complete_beside_queries();
         let downs = cluster.downs.get();
-        println!("| {members} | {kbits} kbit/s | {seconds} | {downs} | {failed:.1} % |");
+        println!("| {members} | {kbits} kbit/s | {rate} | {seconds} | {downs} | {failed:.1} % |");
     }
 }

@@ -6,16 +6,17 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use foca_runtime::{Handle, NodeId, Query, QueryError};
-use futures_util::{StreamExt, stream};
+use futures_util::stream::{self, BoxStream, FuturesUnordered, StreamExt};
 use serde::{Deserialize, Serialize};
 
 use crate::clock::Clock;
 use crate::pacer::Pacer;
+use crate::window::Window;
 use crate::wire::{decode, encode};
 
 /// Maximum size of a large query's payload.
@@ -29,9 +30,6 @@ const PART_BYTES: usize = 832;
 
 /// An allowance for what headers, encryption, UDP and IP add to a part or a response.
 const OVERHEAD_BYTES: usize = 160;
-
-/// Parts in flight. A member handles 32 queries of a peer at a time, and others need some.
-const WINDOW: usize = 16;
 
 /// The intervals at which foca retransmits a query.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
@@ -63,6 +61,7 @@ pub struct LargeQueries {
     requests: Pacer,
     responses: Pacer,
     next_number: AtomicU32,
+    open_windows: AtomicUsize,
     incomplete: Mutex<VecDeque<Incomplete>>,
 }
 
@@ -78,6 +77,7 @@ impl LargeQueries {
             responses: Pacer::new(for_responses, clock.now()),
             clock: Arc::new(clock),
             next_number: AtomicU32::new(0),
+            open_windows: AtomicUsize::new(0),
             incomplete: Mutex::default(),
         })
     }
@@ -94,6 +94,7 @@ impl LargeQueries {
         if payload.len() > PAYLOAD_BYTES_MAX {
             return Err(QueryError::TooLong);
         }
+
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let last = payload.len().saturating_sub(1) / PART_BYTES;
         let paced_part = |index| async move {
@@ -106,14 +107,39 @@ impl LargeQueries {
             self.requests.wait(&*self.clock, cost(name, &part)).await;
             part
         };
-        let send = |part| self.send(to, name, part, timeout);
+
         // Only one part of each query waits for the rate limit, so concurrent queries take turns.
         let parts = stream::iter(0..last).then(paced_part);
-        let mut responses = parts.map(send).buffer_unordered(WINDOW).boxed();
-        while let Some(response) = responses.next().await {
-            response?;
+        self.send_all(to, name, parts.boxed(), timeout).await?;
+        self.send(to, name, paced_part(last).await, timeout).await
+    }
+
+    /// Sends parts as fast as the window allows, and waits until all are acknowledged.
+    async fn send_all(
+        &self,
+        to: &NodeId,
+        name: &str,
+        parts: BoxStream<'_, Vec<u8>>,
+        timeout: Duration,
+    ) -> Result<(), QueryError> {
+        let timed_send = |part| async move {
+            let sent_at = self.clock.now();
+            let response = self.send(to, name, part, timeout).await;
+            response.map(|_| self.clock.now() - sent_at)
+        };
+
+        let mut parts = parts.fuse();
+        let mut window = Window::open(&self.open_windows);
+        let mut in_flight = FuturesUnordered::new();
+        loop {
+            let has_room = in_flight.len() < window.size();
+            tokio::select! {
+                biased;
+                Some(round_trip) = in_flight.next() => window.on_response(round_trip?),
+                Some(part) = parts.next(), if has_room => in_flight.push(timed_send(part)),
+                else => return Ok(()),
+            }
         }
-        send(paced_part(last).await).await
     }
 
     /// Sends a part. foca's retransmissions count towards the rate, or they would keep a congested
@@ -173,6 +199,7 @@ impl LargeQueries {
             return Ok(Some(parts.into_values().flatten().collect()));
         }
 
+        // The query moves to the back, so the front has been idle longest.
         all.push_back(Incomplete {
             from,
             number,

@@ -6,6 +6,7 @@ mod clock;
 mod error;
 mod large;
 mod map;
+mod messages;
 mod outbox;
 mod pacer;
 mod protocol;
@@ -13,6 +14,7 @@ mod pull;
 mod replica;
 mod store;
 mod warnings;
+mod window;
 mod wire;
 
 pub use clock::Clock;

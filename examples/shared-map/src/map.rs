@@ -14,7 +14,7 @@ use crate::outbox::Outbox;
 use crate::protocol::{Protocol, SYNCING};
 use crate::pull::{Status, keep_pulling};
 use crate::replica::{Replica, Settings};
-use crate::store::Record;
+use crate::store::{Id, Record};
 use crate::wire::{decode, encode, hash};
 
 /// Maximum number of queries that wait for the map's task, and that it handles at a time.
@@ -39,6 +39,7 @@ impl Map {
     ) -> Result<(Self, impl Future<Output = ()> + Send + use<>), MetaError> {
         let replica = Replica::new(format!("map.{name}"), settings, Arc::clone(&queries.clock));
         queries.node.set_tag(&replica.name, SYNCING)?;
+
         let (inbox, mut parts) = mpsc::channel(QUERIES_MAX);
         let (start_push, mut peers) = mpsc::unbounded_channel();
         let (set_status, status) = watch::channel(None);
@@ -48,20 +49,23 @@ impl Map {
             inbox,
             status,
         };
-        let handle = map.clone();
+
+        let running = Running(map.clone());
         let task = async move {
+            let Running(Self { protocol, .. }) = &running;
             let responses = stream::poll_fn(|cx| parts.poll_recv(cx))
-                .for_each_concurrent(QUERIES_MAX, |part| map.protocol.respond(part));
+                .for_each_concurrent(QUERIES_MAX, |part| protocol.respond(part));
             let pushes = stream::poll_fn(|cx| peers.poll_recv(cx))
-                .for_each_concurrent(None, |peer| map.protocol.push(peer));
+                .for_each_concurrent(None, |peer| protocol.push(peer));
             tokio::select! {
                 biased;
-                () = keep_pulling(&map.protocol, &set_status) => {}
+                () = keep_pulling(protocol, &set_status) => {}
+                () = protocol.replica.keep_expiring() => {}
                 () = pushes => {}
                 () = responses => {}
             }
         };
-        Ok((handle, task))
+        Ok((map, task))
     }
 
     /// Takes a query if it is for this map, and returns it otherwise. Pass every query of the node
@@ -79,15 +83,20 @@ impl Map {
 
     /// Returns the value of a key.
     pub fn get(&self, key: &str) -> Option<Vec<u8>> {
-        self.protocol.replica.store().get(key)?.value.clone()
+        let horizon = self.protocol.replica.horizon();
+        let store = self.protocol.replica.store();
+        let record = store.get(key).filter(|record| record.time >= horizon)?;
+        record.value.clone()
     }
 
-    /// Returns the keys that start with `prefix`, in order.
+    /// Returns the keys that start with `prefix`, in order. This locks the map, so list many keys
+    /// on a blocking thread, and one listing at a time.
     pub fn keys(&self, prefix: &str) -> Vec<String> {
+        let horizon = self.protocol.replica.horizon();
         let store = self.protocol.replica.store();
         (store.ids.range(prefix.to_owned()..))
             .take_while(|(key, _)| key.starts_with(prefix))
-            .filter(|(_, id)| store.records[id].value.is_some())
+            .filter(|(_, id)| id.time >= horizon && store.records[id].value.is_some())
             .map(|(key, _)| key.clone())
             .collect()
     }
@@ -114,9 +123,13 @@ impl Map {
     }
 
     /// Subscribes to the keys that any member writes or removes, or that expire. A receiver that
-    /// falls behind by 4,096 gets `Lagged`, and should read the whole map again.
+    /// falls behind by 4,096 gets `Lagged`, and should read the whole map again. It gets `Closed`
+    /// once the node has stopped, or the map's task was dropped.
     pub fn changes(&self) -> broadcast::Receiver<String> {
-        self.protocol.replica.store().changes.subscribe()
+        match &self.protocol.replica.store().changes {
+            Some(changes) => changes.subscribe(),
+            None => broadcast::Sender::new(1).subscribe(),
+        }
     }
 
     /// Waits until this member has the entries of its peers. While peers are active but fail its
@@ -142,14 +155,13 @@ impl Map {
     /// Encodes all entries and removals. A large map takes long, so call this on a blocking thread.
     pub fn snapshot(&self) -> Vec<u8> {
         // Encoding under the lock would block the map's other users.
-        let records: Vec<_> = self
-            .protocol
-            .replica
-            .store()
-            .records
-            .values()
-            .cloned()
-            .collect();
+        let records: Vec<_> = {
+            let start = Id::first_at(self.protocol.replica.horizon());
+            let store = self.protocol.replica.store();
+            let unexpired = store.records.range(start..);
+            unexpired.map(|(_, record)| Arc::clone(record)).collect()
+        };
+
         let mut snapshot = encode(&records.iter().map(Arc::as_ref).collect::<Vec<_>>());
         snapshot.extend(hash(&snapshot).to_le_bytes());
         snapshot
@@ -163,6 +175,20 @@ impl Map {
         if checksum != hash(content).to_le_bytes() {
             return Err(Error::Damaged);
         }
-        self.protocol.replica.merge(records, "the snapshot")
+
+        // Values also expire while the process is not running.
+        let replica = &self.protocol.replica;
+        let horizon = replica.horizon();
+        replica.warn_of_expiry(records.iter().filter(|record| record.time < horizon));
+        replica.merge(records, "the snapshot")
+    }
+}
+
+/// Closes [`Map::changes`] when the map's task ends or is dropped.
+struct Running(Map);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.protocol.replica.store().changes = None;
     }
 }

@@ -9,10 +9,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use foca_runtime::{NodeId, Query, QueryError};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use crate::large::LargeQueries;
+use crate::messages::{Compared, Fetched, Merged, RANGES_MAX, Request, Response};
 use crate::outbox::Outbox;
 use crate::replica::Replica;
 use crate::store::{Id, Record, Store};
@@ -22,11 +23,11 @@ use crate::wire::{decode, encode};
 pub(crate) const SYNCING: &str = "syncing";
 pub(crate) const SYNCED: &str = "synced";
 
-/// Maximum number of ranges in a `Compare`.
-pub(crate) const RANGES_MAX: usize = 16;
+/// The size of a pushed batch. A writer holds one for each peer.
+const PUSH_BYTES: usize = 512 << 10;
 
-/// A `Merge` ends with the record that takes it beyond this size.
-const BATCH_BYTES: usize = 512 << 10;
+/// The size of a fetched batch. Each costs several round trips, until its window has grown.
+const FETCH_BYTES: usize = 3 << 20;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -34,18 +35,6 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
 
 type Batch = BTreeMap<Id, Arc<Record>>;
-
-/// A request. Each response is preceded by the responder's wall clock.
-#[derive(Deserialize, Serialize)]
-pub(crate) enum Request<R = Record> {
-    /// Delivers records.
-    Merge(Vec<R>),
-    /// Lists ranges with their digests. The response says for each whether it is worth fetching.
-    Compare(Vec<(Range<Id>, u64)>),
-    /// Requests a `Merge` with the records of a range, except those with these hashes. If they do
-    /// not fit into one, the response is the end of the range that remains.
-    Fetch(Range<Id>, BTreeSet<u64>),
-}
 
 pub(crate) struct Protocol {
     pub(crate) replica: Replica,
@@ -79,7 +68,8 @@ impl Protocol {
         while !self.outbox.finish(peer) {
             let mut batch = Batch::new();
             self.outbox.update(peer, |ids| {
-                batch = self.batch(&self.replica.store(), iter::from_fn(|| ids.pop_first()));
+                let oldest_first = iter::from_fn(|| ids.pop_first());
+                batch = self.batch(&self.replica.store(), oldest_first, PUSH_BYTES);
             });
             if self.send(peer, &batch).await.is_err() {
                 self.outbox.update(peer, BTreeSet::clear);
@@ -87,10 +77,10 @@ impl Protocol {
         }
     }
 
-    /// Takes as many of `ids` as fit into a `Merge`, and returns their records.
-    fn batch(&self, store: &Store, ids: impl Iterator<Item = Id>) -> Batch {
+    /// Returns the records of `ids`, up to the one that takes the batch beyond `bytes_max`.
+    fn batch(&self, store: &Store, ids: impl Iterator<Item = Id>, bytes_max: usize) -> Batch {
         // On a slow link, a full batch would outlast the timeout of a `Fetch`.
-        let bytes_max = BATCH_BYTES.min(self.queries.bytes_per_second as usize / 2);
+        let bytes_max = bytes_max.min(self.queries.bytes_per_second as usize / 2);
         let (mut batch, mut bytes) = (Batch::new(), 0);
         for (id, record) in ids.filter_map(|id| store.records.get_key_value(&id)) {
             batch.insert(*id, Arc::clone(record));
@@ -107,7 +97,8 @@ impl Protocol {
             return Ok(());
         }
         let records = batch.values().map(Arc::as_ref).collect();
-        self.request(peer, Request::Merge(records)).await
+        let Merged = self.request(peer, Request::Merge(records)).await?;
+        Ok(())
     }
 
     /// Sends a request, and logs why if it fails.
@@ -117,9 +108,10 @@ impl Protocol {
         request: Request<&Record>,
     ) -> Result<T, QueryError> {
         let replica = &self.replica;
-        let is_fetch = matches!(request, Request::Fetch(..));
+        let is_fetch = matches!(request, Request::Fetch { .. });
         let timeout = if is_fetch { FETCH_TIMEOUT } else { TIMEOUT };
         let (payload, sent_at) = (encode(&request), replica.time());
+
         let query = self.queries.query(&peer, &replica.name, &payload, timeout);
         let response = query.await.inspect_err(|error| match error {
             // The node reports departures itself.
@@ -130,17 +122,19 @@ impl Protocol {
             ),
             _ => replica.warn("a request failed", format_args!("{peer}: {error}")),
         })?;
-        let Ok(((peer_time, response), _)) = decode(&response) else {
+        let Ok((Response { time, body }, _)) = decode(&response) else {
             replica.warn("a response is damaged", peer);
             return Err(QueryError::NoAnswer);
         };
-        let ahead = replica.excess_skew(replica.time(), peer_time);
-        if let Some(seconds) = ahead.or(replica.excess_skew(peer_time, sent_at)) {
+
+        // The peer read its clock at some point between our two readings.
+        let ahead = replica.excess_skew(replica.time(), time);
+        if let Some(seconds) = ahead.or(replica.excess_skew(time, sent_at)) {
             let direction = if ahead.is_some() { "ahead" } else { "behind" };
             let detail = format!("{peer} is {seconds} s {direction}");
             replica.warn("clocks differ, so writes can lose or expire early", detail);
         }
-        Ok(response)
+        Ok(body)
     }
 
     /// Handles a part of a request.
@@ -155,42 +149,61 @@ impl Protocol {
     }
 
     async fn response(&self, peer: NodeId, request: &[u8]) -> Result<Vec<u8>, Box<dyn Error>> {
-        let replica = &self.replica;
         let (request, _) = decode(request)?;
-        match request {
+        Ok(match request {
             Request::Merge(records) => {
-                replica.merge(records, peer)?;
-                Ok(encode(&(replica.time(), ())))
+                self.replica.merge(records, peer)?;
+                self.encode_response(Merged)
             }
-            Request::Compare(ranges) => {
-                let store = replica.store();
-                let has_more = |(range, theirs): &(Range<Id>, u64)| {
-                    let ours = store.digest(range);
-                    ours != 0 && ours != *theirs
-                };
-                let response: Vec<_> = ranges.iter().take(RANGES_MAX).map(has_more).collect();
-                Ok(encode(&(replica.time(), response)))
+            Request::Compare(ranges) => self.encode_response(self.handle_compare(&ranges)),
+            Request::Fetch { range, known } => {
+                self.encode_response(self.handle_fetch(peer, range, known).await?)
             }
-            Request::Fetch(range, known) => {
-                if !self.fetching.lock().expect("not poisoned").insert(peer) {
-                    return Err("an earlier fetch is still in progress".into());
-                }
-                let (batch, has_more) = {
-                    let store = replica.store();
-                    // Newest first, so that a concurrent push does not send the same records.
-                    let ids = store.ids_in(&range).rev();
-                    let mut missing = ids.filter(|id| !known.contains(&id.1));
-                    (self.batch(&store, &mut missing), missing.next().is_some())
-                };
-                let sent = self.send(peer, &batch).await;
-                self.fetching.lock().expect("not poisoned").remove(&peer);
-                sent?;
-                for id in batch.keys() {
-                    self.outbox.update(peer, |ids| _ = ids.remove(id));
-                }
-                let rest_end = batch.keys().next().filter(|_| has_more);
-                Ok(encode(&(replica.time(), rest_end)))
-            }
+        })
+    }
+
+    fn encode_response(&self, body: impl Serialize) -> Vec<u8> {
+        let time = self.replica.time();
+        encode(&Response { time, body })
+    }
+
+    fn handle_compare(&self, ranges: &[(Range<Id>, u64)]) -> Compared {
+        let store = self.replica.store();
+        let has_more = |(range, theirs): &(Range<Id>, u64)| {
+            let ours = store.digest(range);
+            ours != 0 && ours != *theirs
+        };
+        let has_more = ranges.iter().take(RANGES_MAX).map(has_more).collect();
+        Compared { has_more }
+    }
+
+    async fn handle_fetch(
+        &self,
+        peer: NodeId,
+        range: Range<Id>,
+        known: BTreeSet<u64>,
+    ) -> Result<Fetched, Box<dyn Error>> {
+        if !self.fetching.lock().expect("not poisoned").insert(peer) {
+            return Err("an earlier fetch is still in progress".into());
         }
+
+        // Newest first, so that a concurrent push does not send the same records.
+        let (batch, has_more) = {
+            let store = self.replica.store();
+            let ids = store.ids_in(&range).rev();
+            let mut missing = ids.filter(|id| !known.contains(&id.hash));
+            let batch = self.batch(&store, &mut missing, FETCH_BYTES);
+            (batch, missing.next().is_some())
+        };
+        let sent = self.send(peer, &batch).await;
+        self.fetching.lock().expect("not poisoned").remove(&peer);
+        sent?;
+
+        // These records need no push any more.
+        for id in batch.keys() {
+            self.outbox.update(peer, |ids| _ = ids.remove(id));
+        }
+        let rest_end = batch.keys().next().copied().filter(|_| has_more);
+        Ok(Fetched { rest_end })
     }
 }

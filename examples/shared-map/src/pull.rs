@@ -1,19 +1,27 @@
 // SPDX-License-Identifier: CC0-1.0
 //! Anti-entropy: a member compares digests with a peer, and fetches the records that it lacks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use foca_runtime::{Handle, NodeId, QueryError, SeedStatus};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::watch;
 
 use crate::error::Error;
-use crate::protocol::{Protocol, RANGES_MAX, Request, SYNCED, SYNCING};
-use crate::store::{END, Id};
+use crate::messages::{Compared, Fetched, RANGES_MAX, Request};
+use crate::protocol::{Protocol, SYNCED, SYNCING};
+use crate::store::Id;
 use crate::wire::{encode, hash};
 
-/// A range that differs is split until it has at most this many local records.
-const KNOWN_MAX: usize = 64;
+/// Maximum rounds of comparisons in a pull. Under steady writes, the newest range always differs.
+const ROUNDS_MAX: usize = 8;
+
+/// Maximum number of concurrent comparisons.
+const COMPARISONS_MAX: usize = 16;
+
+/// Maximum number of hashes in a `Fetch`.
+const KNOWN_MAX: usize = 8_192;
 
 /// The result of [`Map::synced`](crate::Map::synced), once it has one.
 pub(crate) type Status = Option<Result<(), Error>>;
@@ -24,12 +32,14 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
     if node.ready().await.is_err() {
         return;
     }
+
     let mut updates = node.watch();
     let mut period = protocol.queries.clock.sleep(replica.settings.period);
     // Whether the latest pull from each active peer succeeded.
     let mut results = BTreeMap::new();
     let mut is_synced = false;
     for turn in 0_u64.. {
+        // A peer without a result is new, or its turn has come.
         let salt = (node.identity(), turn);
         let random = |peer: &NodeId| hash(&encode(&(salt, peer)));
         let peers = protocol.peers();
@@ -57,8 +67,6 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
             biased;
             () = &mut period => {
                 period = protocol.queries.clock.sleep(replica.settings.period);
-                // Subscribers learn of expired entries even if nothing else uses the store.
-                drop(replica.store());
                 if let Some(peer) = results.keys().copied().min_by_key(random) {
                     results.remove(&peer);
                 }
@@ -78,23 +86,35 @@ fn expects_peers(node: &Handle) -> bool {
 
 /// Fetches the records that only `peer` has.
 async fn pull(protocol: &Protocol, peer: NodeId) -> Result<(), QueryError> {
-    let replica = &protocol.replica;
-    let everything = (replica.store().horizon, 0)..END;
-    let mut differing = compare(protocol, peer, vec![everything]).await?;
-    while let Some(range) = differing.pop() {
-        let known: BTreeSet<_> = {
-            let store = replica.store();
-            let ids = store.ids_in(&range).take(KNOWN_MAX + 1);
-            ids.map(|(_, hash)| hash).collect()
-        };
-        if known.len() > KNOWN_MAX {
-            let parts = replica.store().split(&range, RANGES_MAX);
-            differing.extend(compare(protocol, peer, parts).await?);
-        } else {
-            let fetch = Request::Fetch(range.clone(), known);
-            let rest_end: Option<Id> = protocol.request(peer, fetch).await?;
-            differing.extend(rest_end.map(|end| range.start..end));
+    let everything = Id::first_at(protocol.replica.horizon())..Id::MAX;
+    let mut ranges = vec![everything];
+
+    // Narrow the differences down. A range that is too small to split is compared again, because
+    // it may have differed only by a write that was in flight.
+    for _ in 0..ROUNDS_MAX {
+        let comparisons = stream::iter(ranges.clone())
+            .chunks(RANGES_MAX)
+            .map(|chunk| compare(protocol, peer, chunk));
+        let differing = comparisons.buffered(COMPARISONS_MAX).try_concat().await?;
+        let split = |range| protocol.replica.store().split(range, RANGES_MAX);
+        let parts: Vec<_> = differing.iter().flat_map(split).collect();
+        if parts == ranges {
+            break;
         }
+        ranges = parts;
+    }
+
+    // A peer serves one fetch at a time, so listing the hashes in a small gap between two ranges
+    // is faster than fetching each.
+    let is_small = |gap: Range<Id>| {
+        let store = protocol.replica.store();
+        store.ids_in(&gap).nth(known_max(protocol) / 8).is_none()
+    };
+    while let Some(mut range) = ranges.pop() {
+        while let Some(previous) = ranges.pop_if(|previous| is_small(previous.end..range.start)) {
+            range.start = previous.start;
+        }
+        fetch(protocol, peer, range).await?;
     }
     Ok(())
 }
@@ -107,7 +127,30 @@ async fn compare(
 ) -> Result<Vec<Range<Id>>, QueryError> {
     let with_digest = |range: &Range<Id>| (range.clone(), protocol.replica.store().digest(range));
     let request = Request::Compare(ranges.iter().map(with_digest).collect());
-    let has_more: Vec<bool> = protocol.request(peer, request).await?;
+    let Compared { has_more } = protocol.request(peer, request).await?;
     let differing = ranges.into_iter().zip(has_more).filter(|(_, more)| *more);
     Ok(differing.map(|(range, _)| range).collect())
+}
+
+/// Fetches what we lack of a range. It moves backwards in time, so new writes cannot prolong it.
+async fn fetch(protocol: &Protocol, peer: NodeId, mut rest: Range<Id>) -> Result<(), QueryError> {
+    while !rest.is_empty() {
+        let (range, known) = {
+            let store = protocol.replica.store();
+            let oldest_known = store.ids_in(&rest).nth_back(known_max(protocol) - 1);
+            let range = oldest_known.unwrap_or(rest.start)..rest.end;
+            let known = store.ids_in(&range).map(|id| id.hash).collect();
+            (range, known)
+        };
+        let start = range.start;
+        let request = Request::Fetch { range, known };
+        let Fetched { rest_end } = protocol.request(peer, request).await?;
+        rest.end = rest_end.unwrap_or(start);
+    }
+    Ok(())
+}
+
+/// Returns how many hashes a `Fetch` may list. On a slow link, many would outweigh its small batch.
+fn known_max(protocol: &Protocol) -> usize {
+    (protocol.queries.bytes_per_second as usize / 64).clamp(1, KNOWN_MAX)
 }

@@ -16,7 +16,10 @@ pub const ENTRY_BYTES_MAX: usize = 256 << 10;
 /// Clocks that differ by more than this, or by half the retention, cause a warning.
 const SKEW_MAX: Duration = Duration::from_secs(60);
 
-/// The settings of a [`Map`](crate::Map). All members should use the same.
+/// A warning shows only this much of a key.
+const LOGGED_KEY_CHARS_MAX: usize = 64;
+
+/// The settings of a [`Map`](crate::Map). All members need the same.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// How long each write lasts, including a removal. Defaults to 30 days.
@@ -79,30 +82,64 @@ impl Replica {
         time
     }
 
-    /// Locks the store, and drops the records that have expired.
-    pub(crate) fn store(&self) -> MutexGuard<'_, Store> {
-        let mut store = self.store.lock().expect("not poisoned");
+    /// Returns the time before which records have expired.
+    pub(crate) fn horizon(&self) -> u64 {
         let horizon = Duration::from_millis(self.time()).saturating_sub(self.settings.retention);
-        store.expire(horizon.as_millis() as u64);
-        store
+        horizon.as_millis() as u64
+    }
+
+    /// Locks the store. It keeps expired records until the next call of [`Self::expire`].
+    pub(crate) fn store(&self) -> MutexGuard<'_, Store> {
+        self.store.lock().expect("not poisoned")
+    }
+
+    /// Drops the records that have expired.
+    fn expire(&self) {
+        let expired = self.store().expire(self.horizon());
+        self.warn_of_expiry(expired.iter().map(Arc::as_ref));
+    }
+
+    /// Expires records in each period, so that subscribers learn of it even if nothing is written.
+    pub(crate) async fn keep_expiring(&self) {
+        loop {
+            self.clock.sleep(self.settings.period).await;
+            self.expire();
+        }
+    }
+
+    pub(crate) fn warn_of_expiry<'a>(&self, expired: impl Iterator<Item = &'a Record>) {
+        let mut values = expired.filter(|record| record.value.is_some());
+        if let Some(first) = values.next() {
+            let key: String = first.key.chars().take(LOGGED_KEY_CHARS_MAX).collect();
+            let (more, retention) = (values.count(), self.settings.retention);
+            let detail = format!("{key:?} and {more} more, after the retention of {retention:?}");
+            self.warn("values have expired", detail);
+        }
     }
 
     /// Applies a local write. Returns its ID, and that of the record that it replaced.
     pub(crate) fn write(&self, key: &str, value: Option<Vec<u8>>) -> Result<(Id, Id), Error> {
+        self.expire();
+
         let mut store = self.store();
         let old_id = store.ids.get(key).copied().unwrap_or_default();
         let record = Record {
             // A write beats the one that it replaces, even if that came from a faster clock.
-            time: self.time().max(old_id.0.saturating_add(1)),
+            time: self.time().max(old_id.time.saturating_add(1)),
             key: key.to_owned(),
             value,
         };
         if record.len() > ENTRY_BYTES_MAX {
             return Err(Error::TooLong);
         }
-        let id = store.merge(record, self.settings.bytes_max)?;
+        let merged = store.merge(record, self.settings.bytes_max);
+        drop(store);
+
+        if merged.is_err() {
+            self.warn("the map is full and refused a write", self.usage());
+        }
         // Only a record with the greatest possible time cannot be replaced.
-        Ok((id.ok_or(Error::Damaged)?, old_id))
+        Ok((merged?.ok_or(Error::Damaged)?, old_id))
     }
 
     /// Applies records from a peer or a snapshot, as far as they fit.
@@ -110,32 +147,46 @@ impl Replica {
         if records.iter().any(|record| record.len() > ENTRY_BYTES_MAX) {
             return Err(Error::TooLong);
         }
+
+        self.expire();
         if let Some(latest) = records.iter().map(|record| record.time).max() {
-            let horizon = self.store().horizon;
             if let Some(seconds) = self.excess_skew(self.time(), latest) {
                 let detail = format!("{source} has one that is {seconds} s ahead");
                 self.warn("a write is from the future", detail);
-            } else if self.excess_skew(latest, horizon).is_some() {
+            } else if self.excess_skew(latest, self.horizon()).is_some() {
                 let detail = format!("{source} is too old, or a clock is wrong");
                 self.warn("writes have expired on arrival", detail);
             }
         }
 
+        // Each record takes the lock anew, so that a large batch does not block readers.
         let bytes_max = self.settings.bytes_max;
         let mut result = Ok(());
         for record in records {
             let merged = self.store().merge(record, bytes_max.saturating_mul(2));
             result = result.and(merged.map(drop));
         }
+
         let memory = self.store().memory;
         if result.is_err() {
-            let detail = format!("refused writes from {source}, so replicas differ");
+            let detail = format!(
+                "refused writes from {source}, so replicas differ; {}",
+                self.usage()
+            );
             self.warn("the map is at twice its size limit", detail);
         } else if memory > bytes_max {
-            let detail = format!("{memory} of {bytes_max} bytes, so local writes fail");
+            let detail = format!("local writes fail; {}", self.usage());
             self.warn("the map is beyond its size limit", detail);
         }
         result
+    }
+
+    /// Describes what fills the map, which can be full without a single value.
+    fn usage(&self) -> String {
+        let store = self.store();
+        let (memory, removals) = (store.memory, store.removals);
+        let (values, limit) = (store.records.len() - removals, self.settings.bytes_max);
+        format!("{values} values and {removals} unexpired removals take {memory} of {limit} bytes")
     }
 
     /// Returns by how many seconds `later` follows `earlier`, if that is too much for two clocks.

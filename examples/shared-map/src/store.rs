@@ -11,17 +11,33 @@ use tokio::sync::broadcast;
 use crate::error::Error;
 use crate::wire::{encode, hash};
 
-/// The time and the hash of a record. Of two records with one key, the greater ID wins.
-pub(crate) type Id = (u64, u64);
-
-/// The end of a range that includes the latest records.
-pub(crate) const END: Id = (u64::MAX, u64::MAX);
-
 /// Approximate memory of a record besides its key and value.
 const OVERHEAD_BYTES: usize = 200;
 
 /// How many changes a subscriber can fall behind.
 const CHANGES_MAX: usize = 4_096;
+
+/// A range with at most this many records is not split, because their hashes fit into a datagram.
+const LEAF_RECORDS_MAX: usize = 64;
+
+/// Identifies a record. Of two records with one key, the greater ID wins.
+#[derive(Clone, Copy, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+pub(crate) struct Id {
+    pub(crate) time: u64,
+    pub(crate) hash: u64,
+}
+
+impl Id {
+    /// The end of a range that includes the latest records.
+    pub(crate) const MAX: Self = Self {
+        time: u64::MAX,
+        hash: u64::MAX,
+    };
+
+    pub(crate) fn first_at(time: u64) -> Self {
+        Self { time, hash: 0 }
+    }
+}
 
 /// A write. One without a value is a tombstone, which records a removal.
 #[derive(Deserialize, Serialize)]
@@ -46,10 +62,13 @@ pub(crate) struct Store {
     pub(crate) records: BTreeMap<Id, Arc<Record>>,
     pub(crate) ids: BTreeMap<String, Id>,
     pub(crate) memory: usize,
+    /// The number of tombstones.
+    pub(crate) removals: usize,
     /// Records before this time are dropped and refused. A tombstone is later than the value that
     /// it removed, so a member that has dropped the tombstone also refuses that value.
-    pub(crate) horizon: u64,
-    pub(crate) changes: broadcast::Sender<String>,
+    horizon: u64,
+    /// `None` once the map has stopped.
+    pub(crate) changes: Option<broadcast::Sender<String>>,
     /// The wrapping sum of all records' hashes.
     sum: u64,
 }
@@ -60,8 +79,9 @@ impl Store {
             records: BTreeMap::new(),
             ids: BTreeMap::new(),
             memory: 0,
+            removals: 0,
             horizon: 0,
-            changes: broadcast::Sender::new(CHANGES_MAX),
+            changes: Some(broadcast::Sender::new(CHANGES_MAX)),
             sum: 0,
         }
     }
@@ -73,35 +93,51 @@ impl Store {
     /// Stores a record and returns its ID, unless it has expired or is not the latest of its key.
     /// Fails if it would grow the store beyond `memory_max`.
     pub(crate) fn merge(&mut self, record: Record, memory_max: usize) -> Result<Option<Id>, Error> {
-        let id = (record.time, hash(&encode(&record)));
+        let id = Id {
+            time: record.time,
+            hash: hash(&encode(&record)),
+        };
         let old_id = self.ids.get(&record.key).copied();
         if record.time < self.horizon || old_id >= Some(id) {
             return Ok(None);
         }
+
+        // A write that does not grow the store is accepted even beyond the limit.
         let freed = self.get(&record.key).map_or(0, |old| old.memory());
         if self.memory - freed + record.memory() > memory_max.max(self.memory) {
             return Err(Error::Full);
         }
+
         if let Some(old_id) = old_id {
             self.remove(old_id);
         }
         self.memory += record.memory();
-        self.sum = self.sum.wrapping_add(id.1);
+        self.removals += usize::from(record.value.is_none());
+        self.sum = self.sum.wrapping_add(id.hash);
         self.ids.insert(record.key.clone(), id);
-        let _ = self.changes.send(record.key.clone());
+        self.notify(&record.key);
         self.records.insert(id, Arc::new(record));
         Ok(Some(id))
     }
 
-    /// Moves the horizon. It follows the clock backwards too, so that a replica refills once a fast
-    /// clock is corrected.
-    pub(crate) fn expire(&mut self, horizon: u64) {
+    /// Moves the horizon, and returns the records that it has passed. It follows the clock
+    /// backwards too, so that a replica refills once a fast clock is corrected.
+    pub(crate) fn expire(&mut self, horizon: u64) -> Vec<Arc<Record>> {
         self.horizon = horizon;
+        let mut expired = Vec::new();
         while let Some((&id, record)) = self.records.first_key_value()
             && record.time < horizon
         {
-            let _ = self.changes.send(record.key.clone());
+            self.notify(&record.key);
+            expired.push(Arc::clone(record));
             self.remove(id);
+        }
+        expired
+    }
+
+    fn notify(&self, key: &str) {
+        if let Some(changes) = &self.changes {
+            let _ = changes.send(key.to_owned());
         }
     }
 
@@ -109,7 +145,8 @@ impl Store {
         if let Some(record) = self.records.remove(&id) {
             self.ids.remove(&record.key);
             self.memory -= record.memory();
-            self.sum = self.sum.wrapping_sub(id.1);
+            self.removals -= usize::from(record.value.is_none());
+            self.sum = self.sum.wrapping_sub(id.hash);
         }
     }
 
@@ -124,18 +161,27 @@ impl Store {
 
     /// Returns the digest of a range, which is zero if it has no records.
     pub(crate) fn digest(&self, range: &Range<Id>) -> u64 {
-        let sum = |range| self.ids_in(range).map(|id| id.1).fold(0, u64::wrapping_add);
-        if range.end == END {
+        let sum = |range| {
+            self.ids_in(range)
+                .map(|id| id.hash)
+                .fold(0, u64::wrapping_add)
+        };
+        if range.end == Id::MAX {
             // Idle members compare all records after the horizon, which must not take a scan.
-            self.sum.wrapping_sub(sum(&((0, 0)..range.start)))
+            self.sum.wrapping_sub(sum(&(Id::first_at(0)..range.start)))
         } else {
             sum(range)
         }
     }
 
-    /// Divides a range into at most `parts` ranges with equally many records.
+    /// Divides a range into at most `parts` ranges with equally many records, unless it is small.
     pub(crate) fn split(&self, range: &Range<Id>, parts: usize) -> Vec<Range<Id>> {
-        let step = self.ids_in(range).count().div_ceil(parts).max(1);
+        let count = self.ids_in(range).count();
+        if count <= LEAF_RECORDS_MAX {
+            return vec![range.clone()];
+        }
+
+        let step = count.div_ceil(parts);
         let mut bounds = vec![range.start];
         bounds.extend(self.ids_in(range).step_by(step).skip(1));
         bounds.push(range.end);

@@ -31,6 +31,15 @@ fn burst_is_harmless_among_30_members_at_1_mbit() {
 }
 
 #[test]
+fn default_rate_causes_no_false_down_among_30_members_at_1_mbit() {
+    let rate = shared_map::DEFAULT_BYTES_PER_SECOND;
+    let mut cluster = Cluster::on_uplinks_with_rate(1, 30, 1_000, rate);
+    cluster.write(0, 500);
+    cluster.complete_beside_queries();
+    assert_eq!(cluster.downs.get(), 0);
+}
+
+#[test]
 fn slow_member_acknowledges_fast_peers_within_its_rate() {
     let mut cluster = Cluster::on_uplinks(1, 1, 64);
     cluster.rate = shared_map::DEFAULT_BYTES_PER_SECOND;

@@ -124,6 +124,7 @@ impl Cluster {
             .receive_meta(true)
             .seeds((0..3).map(addr))
             .random_seed(self.rng.u64(..));
+
         let driver = DriverMachine::start(config, now).expect("a valid configuration");
         let mut process = Host::new(driver, now, self.rate, self.settings.clone());
         let (mut updates, downs) = (process.node.watch(), Rc::clone(&self.downs));
@@ -134,6 +135,7 @@ impl Cluster {
                 downs.set(downs.get() + update.changes.iter().filter(is_down).count() as u32);
             }
         });
+
         self.found.set(0);
         self.net.insert(addr(host), process);
     }
@@ -171,18 +173,35 @@ impl Cluster {
         self.at(host, |process| process.map.clone())
     }
 
-    /// Adds entries with a key of 36 bytes and a value of 300.
+    /// Adds entries with a key of 36 bytes and a random value of 300.
     pub fn write(&mut self, host: usize, count: usize) {
         let numbers = self.written..self.written + count;
         self.written += count;
         self.at(host, |process| {
             for number in numbers {
+                let mut value = [0; 300];
+                Rng::with_seed(number as u64).fill(&mut value);
                 process
                     .map
-                    .insert(&key(number), [1; 300])
+                    .insert(&key(number), value)
                     .expect("there is room");
             }
         });
+    }
+
+    /// Runs for half a second, in which `hosts` together overwrite 250 of `keys` random keys.
+    pub fn write_steadily(&mut self, hosts: &[usize], keys: u32) {
+        for &host in hosts.iter().cycle().take(10) {
+            let map = self.map(host);
+            for _ in 0..25 {
+                let key = format!("steady/{}", self.rng.u32(..keys));
+                let value = self.rng.u64(..).to_le_bytes();
+                map.insert(&key, value).expect("there is room");
+            }
+            // This lets the process send the writes.
+            self.at(host, |_| ());
+            self.net.run_for(Duration::from_millis(50));
+        }
     }
 
     /// Returns whether every member has all entries from [`Self::write`].
@@ -218,8 +237,12 @@ impl Cluster {
 
     /// Starts members on uplinks of `kbits` per second, with half of that as their rate.
     pub fn on_uplinks(seed: u64, members: usize, kbits: u32) -> Self {
+        Self::on_uplinks_with_rate(seed, members, kbits, kbits * 125 / 2)
+    }
+
+    pub fn on_uplinks_with_rate(seed: u64, members: usize, kbits: u32, rate: u32) -> Self {
         let mut cluster = Self::new(seed, link(0, 10));
-        cluster.rate = kbits * 125 / 2;
+        cluster.rate = rate;
         // One more for a newcomer.
         for host in 0..=members {
             let access = Access {

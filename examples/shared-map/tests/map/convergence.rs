@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_sim::Link;
+use futures_util::FutureExt;
 
 use crate::cluster::{Cluster, addr, link, secs};
 use crate::host::Host;
@@ -21,6 +22,8 @@ enum Variant {
     SteadyClocks,
     SteppingClocks,
     NoComparisons,
+    /// Long round trips, and 500 writes a second from the last faults until all is repaired.
+    SteadyWrites,
 }
 
 /// Returns a replica's writes, including its removals.
@@ -57,20 +60,27 @@ impl Run {
     fn new(seed: u64, variant: Variant) -> Self {
         let mut cluster = Cluster::new(seed, Link::default());
         let rng = &mut cluster.rng;
+        let round_trips = if variant == Variant::SteadyWrites {
+            [300, 400, 500, 600]
+        } else {
+            [0, 0, 20, 100]
+        };
         let network = Link {
             duplicate_per_million: 20_000,
             reordered_per_million: 20_000,
             reordered_by: Duration::from_millis(300),
-            ..link(
-                [0, 1, 5, 15][rng.usize(..4)],
-                [0, 0, 20, 100][rng.usize(..4)],
-            )
+            ..link([0, 1, 5, 15][rng.usize(..4)], round_trips[rng.usize(..4)])
         };
         cluster.net.set_link(network);
+
         cluster.settings.retention = secs([20, 90, 86_400][rng.usize(..3)]);
         if variant == Variant::NoComparisons {
             cluster.settings.period = secs(86_400);
+        } else if variant == Variant::SteadyWrites {
+            // Expiry would hide a write that was never repaired.
+            cluster.settings.retention = secs(86_400);
         }
+
         let (members, skew) = (rng.usize(3..=9), [0, 1_000, 30_000][rng.usize(..3)]);
         let mut run = Self {
             keys: [5, 50, 500][rng.usize(..3)],
@@ -104,6 +114,7 @@ impl Run {
         let members = self.skews.len();
         let (host, other) = (rng.usize(..members), rng.usize(..members));
         let is_running = self.histories.contains_key(&host);
+
         match rng.u8(..100) {
             0..2 => {
                 let side: BTreeSet<_> = (0..members).filter(|_| rng.bool()).map(addr).collect();
@@ -151,6 +162,7 @@ impl Run {
         if !self.histories.contains_key(&host) || self.paused.contains(&host) {
             return Ok(());
         }
+
         for _ in 0..[1, 1, 1, 1, 1, 2, 5, 60][rng.usize(..8)] {
             let rng = &mut self.cluster.rng;
             let key = rng.u32(..self.keys).to_string();
@@ -160,6 +172,7 @@ impl Run {
                 rng.usize(1..10)
             };
             let value = (rng.u8(..4) > 0).then(|| rng.u64(..).to_le_bytes().repeat(words));
+
             let read = self.cluster.at(host, |process| {
                 let written = match value.clone() {
                     Some(value) => process.map.insert(&key, value),
@@ -181,6 +194,7 @@ impl Run {
             let (mut held, now) = self.cluster.at(host, |it| (writes(it), it.clock.millis()));
             let horizon = now - retention;
             history.horizon = history.horizon.max(horizon);
+
             for (key, before) in &mut history.latest {
                 match held.remove(key) {
                     Some(write) if write == *before => {}
@@ -223,10 +237,40 @@ impl Run {
             && (survivors.iter()).all(|(key, time)| *time < horizon || is_held(key, *time))
     }
 
+    /// Takes a step under steady writes, and checks the histories.
+    fn step_under_load(&mut self) -> Result<(), String> {
+        let running = self.histories.keys().copied();
+        let hosts: Vec<_> = running.filter(|it| !self.paused.contains(it)).collect();
+        self.cluster.write_steadily(&hosts, 500);
+        self.check_histories()
+    }
+
+    /// Writes until all members are synced, and agree on the keys that are no longer written.
+    fn repair_under_load(&mut self) -> Result<(), String> {
+        for _ in 0..240 {
+            self.step_under_load()?;
+            let hosts = || self.cluster.net.machines().map(|(_, host)| host);
+            let values = |host: &Host| -> Vec<_> {
+                let keys = 0..self.keys;
+                keys.map(|key| host.map.get(&key.to_string())).collect()
+            };
+            if hosts().all(|host| host.map.synced().now_or_never() == Some(Ok(())))
+                && hosts().map(values).collect::<BTreeSet<_>>().len() == 1
+            {
+                return Ok(());
+            }
+        }
+        Err("no repair within two minutes of steady writes".into())
+    }
+
     /// Ends all faults except the loss, and waits for convergence.
     fn heal(&mut self) -> Result<(), String> {
         self.cluster.net.heal();
         (0..self.skews.len()).for_each(|host| self.revive(host));
+        if self.variant == Variant::SteadyWrites {
+            self.repair_under_load()?;
+        }
+
         let mut survivors = BTreeMap::new();
         for (_, host) in self.cluster.net.machines() {
             for (key, (time, _)) in writes(host) {
@@ -234,6 +278,7 @@ impl Run {
                 *latest = time.max(*latest);
             }
         }
+
         for _ in 0..240 {
             self.cluster.net.run_for(STEP);
             self.check_histories()?;
@@ -248,11 +293,15 @@ impl Run {
 /// Returns how often a process went back to an earlier write after a step of its clock.
 fn run(seed: u64, variant: Variant) -> Result<u32, String> {
     let mut run = Run::new(seed, variant);
-    for _ in 0..FAULTS_LAST {
+    for step in 0..FAULTS_LAST {
         run.inject_fault();
         run.write()?;
-        run.cluster.net.run_for(STEP);
-        run.check_histories()?;
+        if variant == Variant::SteadyWrites && step >= FAULTS_LAST - 20 {
+            run.step_under_load()?;
+        } else {
+            run.cluster.net.run_for(STEP);
+            run.check_histories()?;
+        }
     }
     run.heal()?;
     Ok(run.went_back)
@@ -267,6 +316,14 @@ fn seeds() -> impl Iterator<Item = u64> {
 fn replicas_converge_and_never_go_back() {
     for seed in seeds() {
         assert_eq!(run(seed, Variant::SteadyClocks), Ok(0), "seed {seed}");
+    }
+}
+
+#[test]
+fn distant_replicas_are_repaired_under_steady_writes() {
+    // These runs take longer than the others.
+    for seed in seeds().step_by(2) {
+        assert_eq!(run(seed, Variant::SteadyWrites), Ok(0), "seed {seed}");
     }
 }
 

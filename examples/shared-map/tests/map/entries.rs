@@ -3,7 +3,8 @@
 
 use std::iter;
 
-use shared_map::{ENTRY_BYTES_MAX, Error};
+use shared_map::{ENTRY_BYTES_MAX, Error, Map, Settings};
+use tokio::sync::broadcast::error::TryRecvError;
 
 use crate::cluster::{Cluster, addr, secs, take_warnings};
 
@@ -79,4 +80,47 @@ fn map_restores_its_tag() {
     cluster.net.run_for(secs(1));
     cluster.write(1, 1);
     cluster.until(secs(1) / 20, Cluster::is_complete);
+}
+
+#[test]
+fn changes_close_when_the_node_stops() {
+    let mut cluster = Cluster::lan().with_members(2);
+    let (map, node) = cluster.at(0, |host| (host.map.clone(), host.node.clone()));
+    let mut changes = map.changes();
+    map.insert("last", "").unwrap();
+    let left = cluster.block_on(0, async move { node.leave_gracefully(secs(3)).await });
+    assert_eq!(left, Ok(()));
+    assert_eq!(changes.try_recv().as_deref(), Ok("last"));
+    assert_eq!(changes.try_recv(), Err(TryRecvError::Closed));
+    assert_eq!(map.changes().try_recv(), Err(TryRecvError::Closed));
+}
+
+#[test]
+fn changes_close_when_the_task_is_dropped() {
+    let mut cluster = Cluster::lan().with_members(1);
+    let started = cluster.at(0, |it| Map::start(&it.large, "other", Settings::default()));
+    let (map, task) = started.unwrap();
+    let mut changes = map.changes();
+    assert_eq!(changes.try_recv(), Err(TryRecvError::Empty));
+    drop(task);
+    assert_eq!(changes.try_recv(), Err(TryRecvError::Closed));
+}
+
+#[test]
+fn entry_is_read_until_the_last_millisecond_of_any_retention() {
+    for seconds in [2, 10 * 365 * 86_400] {
+        let mut cluster = Cluster::lan();
+        cluster.settings.retention = secs(seconds);
+        let mut cluster = cluster.with_members(2);
+        let map = cluster.map(1);
+        let empty = map.snapshot();
+        cluster.at(0, |host| host.map.insert("key", "")).unwrap();
+        cluster.net.run_for(secs(1));
+
+        cluster.at(1, |host| host.clock.step((seconds as i64 - 1) * 1_000));
+        assert!(map.get("key").is_some() && map.keys("") == ["key"]);
+        cluster.at(1, |host| host.clock.step(1));
+        assert!(map.get("key").is_none() && map.keys("").is_empty());
+        assert_eq!(map.snapshot(), empty);
+    }
 }

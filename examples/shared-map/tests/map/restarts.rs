@@ -7,8 +7,10 @@ use shared_map::Error;
 use crate::cluster::{Cluster, addr, secs, take_warnings};
 
 fn filled() -> Cluster {
-    let mut cluster = Cluster::lan().with_members(5);
-    // This takes two batches.
+    let mut cluster = Cluster::lan();
+    cluster.rate = 1_000_000;
+    let mut cluster = cluster.with_members(5);
+    // At that rate, this takes two batches.
     cluster.write(0, 1_000);
     cluster.until(secs(5), Cluster::is_complete);
     cluster

@@ -104,3 +104,40 @@ fn full_map_refuses_local_writes_and_later_those_of_peers() {
     cluster.net.run_for(secs(30));
     assert!((0..4).all(|host| cluster.map(host).keys("") == ["1", "3"]));
 }
+
+#[test]
+fn expiry_of_values_is_reported_once_a_minute_and_that_of_removals_is_not() {
+    let mut cluster = Cluster::lan();
+    cluster.settings.retention = secs(10);
+    let mut cluster = cluster.with_members(1);
+    cluster.map(0).remove("removed").unwrap();
+    cluster.net.run_for(secs(20));
+    assert!(!take_warnings().contains("expired"));
+
+    cluster.map(0).insert("two\nlines", "").unwrap();
+    cluster.net.run_for(secs(20));
+    assert_warned(&[r#"values have expired: "two\nlines" and 0 more"#]);
+
+    for _ in 0..100 {
+        cluster.write(0, 1);
+        cluster.net.run_for(secs(1));
+    }
+    assert_eq!(take_warnings().matches("values have expired").count(), 1);
+}
+
+#[test]
+fn refused_write_is_reported_with_the_number_of_removals() {
+    let mut cluster = Cluster::lan();
+    cluster.settings.bytes_max = 1_000;
+    let mut cluster = cluster.with_members(1);
+    let map = cluster.map(0);
+    for key in ["a", "b", "c", "d", "d"] {
+        map.remove(key).unwrap();
+    }
+    map.insert("a", "").unwrap();
+
+    (0..3).for_each(|_| assert_eq!(map.insert("e", ""), Err(Error::Full)));
+    let log = take_warnings();
+    let warning = "refused a write: 1 values and 3 unexpired removals";
+    assert_eq!(log.matches(warning).count(), 1, "{log}");
+}
