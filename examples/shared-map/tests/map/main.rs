@@ -3,13 +3,20 @@
 
 mod bad_input;
 mod bandwidth;
+mod bulk;
 mod cluster;
 mod convergence;
 mod entries;
+mod formats;
 mod host;
 mod large_queries;
+mod load;
+#[cfg(target_os = "linux")]
+mod namespaces;
 mod on_smol;
 mod restarts;
 #[cfg(unix)]
 mod service;
+#[cfg(unix)]
+mod snapshot_file;
 mod warnings;

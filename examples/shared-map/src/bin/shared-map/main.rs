@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: CC0-1.0
 //! A key-value service on the shared map: `shared-map GOSSIP HTTP [SEED...]`.
 
+mod atomic_file;
 mod routes;
 mod snapshot_file;
 
+use std::env;
+use std::io::{self, Write};
 use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use std::{env, io};
 
 use foca_runtime::SeedStatus;
 use foca_runtime_tokio::{Addresses, Handle, join};
 use shared_map::{DEFAULT_BYTES_PER_SECOND, Error, LargeQueries, Map, Settings};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, lookup_host};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
@@ -26,9 +28,13 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    tracing_subscriber::fmt().with_writer(io::stderr).init();
+    // Reporting a closed log pipe would panic, and so would `eprintln!`.
+    tracing_subscriber::fmt()
+        .with_writer(io::stderr)
+        .log_internal_errors(false)
+        .init();
     if let Err(error) = run().await {
-        eprintln!("error: {error}");
+        let _ = writeln!(io::stderr(), "error: {error}");
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
@@ -39,12 +45,20 @@ async fn run() -> Result<()> {
     let [gossip, http, seeds @ ..] = &args[..] else {
         return Err("usage: shared-map GOSSIP HTTP [SEED...]".into());
     };
+
     let secret = variable("FOCA_SECRET")?;
     let rate = match variable("SHARED_MAP_RATE")? {
         Some(rate) => (rate.parse().ok().filter(|rate| *rate >= 1_000))
             .ok_or("SHARED_MAP_RATE must be a number of bytes per second, at least 1000")?,
         None => DEFAULT_BYTES_PER_SECOND,
     };
+    let mut settings = Settings::default();
+    if let Some(seconds) = variable("SHARED_MAP_RETENTION")? {
+        let seconds = (seconds.parse().ok().filter(|seconds| *seconds >= 1))
+            .ok_or("SHARED_MAP_RETENTION must be a number of seconds, at least 1")?;
+        settings.retention = Duration::from_secs(seconds);
+    }
+
     let listener = TcpListener::bind(http).await;
     let listener = listener.map_err(|error| format!("cannot listen on {http}: {error}"))?;
     let addrs = Addresses::new().bind(gossip)?.seeds(seeds)?;
@@ -54,24 +68,26 @@ async fn run() -> Result<()> {
     })
     .await?;
 
-    let outcome = serve(&node, rate, listener).await;
+    let outcome = serve(&node, rate, settings, listener).await;
     let left = node.leave_gracefully(EXIT_TIMEOUT).await;
     outcome?;
     Ok(left?)
 }
 
 /// Runs the map until a signal arrives, and then passes its writes to the peers and the file.
-async fn serve(node: &Handle, rate: u32, listener: TcpListener) -> Result<()> {
+async fn serve(node: &Handle, rate: u32, settings: Settings, listener: TcpListener) -> Result<()> {
     // Subscribe first, because peers send queries as soon as they see the map's tag.
     let mut queries = node.queries();
     let large = LargeQueries::new(node, sleep, rate);
-    let (map, task) = Map::start(&large, "keys", Settings::default())?;
+    let (map, task) = Map::start(&large, "keys", settings)?;
     let handler = map.clone();
     tokio::spawn(async move {
         while let Some(query) = queries.next().await {
             handler.handle(query);
         }
     });
+
+    // Restore before the task runs, so that peers do not sync with a partial replica.
     let file = match variable("SHARED_MAP_SNAPSHOT")? {
         Some(path) => Some(SnapshotFile::open(path.into(), map.clone()).await?),
         None => None,
@@ -84,6 +100,7 @@ async fn serve(node: &Handle, rate: u32, listener: TcpListener) -> Result<()> {
         outcome = serve_once_synced(node, &map, listener) => outcome,
         _ = task => Err(Error::Stopped.into()),
     };
+
     if timeout(EXIT_TIMEOUT, map.flush()).await.is_err() {
         warn!("exiting before every peer has this member's writes");
     }
@@ -97,12 +114,7 @@ async fn serve_once_synced(node: &Handle, map: &Map, listener: TcpListener) -> R
     let addr = listener.local_addr()?;
     let routes = Routes::new(map.clone());
     let open = async {
-        let is_seed = || node.seeds().iter().any(|seed| seed.1 == SeedStatus::Local);
-        match map.synced().await {
-            // One member has to be the first, but only a seed should assume that it is.
-            Err(error @ Error::Isolated) if is_seed() => warn!("{error}"),
-            synced => synced?,
-        }
+        wait_until_synced(node, map).await?;
         routes.is_synced.store(true, Ordering::Release);
         info!(
             "{} is serving http://{addr}/keys",
@@ -111,6 +123,36 @@ async fn serve_once_synced(node: &Handle, map: &Map, listener: TcpListener) -> R
         Ok(())
     };
     tokio::try_join!(open, routes.clone().serve(listener)).map(drop)
+}
+
+/// Waits for the peers' entries. Without a peer, the member serves, waits or fails.
+async fn wait_until_synced(node: &Handle, map: &Map) -> Result<()> {
+    let is_seed = || node.seeds().iter().any(|seed| seed.1 == SeedStatus::Local);
+    match map.synced().await {
+        // One member has to be the first, but only a seed should assume that it is.
+        Err(error @ Error::Isolated) if is_seed() => warn!("{error}"),
+        // If the hosts of one name exited, those that boot at different times would never meet.
+        Err(error @ Error::Isolated) if is_in_seed_name(node).await => {
+            warn!("{error}; responding with 503 until a peer appears");
+            while map.synced().await == Err(Error::Isolated) {
+                sleep(Duration::from_millis(100)).await;
+            }
+            map.synced().await?;
+        }
+        synced => synced?,
+    }
+    Ok(())
+}
+
+/// Returns whether a seed's name lists this node. It is `Local` only if it lists no other host.
+async fn is_in_seed_name(node: &Handle) -> bool {
+    for (seed, _) in node.seeds() {
+        let mut addrs = lookup_host(seed).await.into_iter().flatten();
+        if addrs.any(|addr| addr == node.identity().socket_addr()) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Reads an environment variable. An invalid one is an error, lest a secret be ignored.

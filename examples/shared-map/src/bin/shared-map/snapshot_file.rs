@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The snapshot file. All its I/O runs on one blocking thread.
 
-use std::fs::{self, File};
-use std::io::{ErrorKind, Write};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
@@ -11,6 +11,7 @@ use shared_map::Map;
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use crate::Result;
+use crate::atomic_file::AtomicFile;
 
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -23,8 +24,9 @@ pub(crate) struct SnapshotFile {
 impl SnapshotFile {
     /// Restores the map from the file, if that exists, and starts to save changes.
     pub(crate) async fn open(path: PathBuf, map: Map) -> Result<Self> {
-        let restored = spawn_blocking(move || restore(&path, &map).map(|()| (path, map)));
-        let (path, map) = restored.await??;
+        let restored = spawn_blocking(move || restore(&path, &map).map(|file| (file, map)));
+        let (file, map) = restored.await??;
+
         let mut changes = map.changes();
         let (running, stop) = mpsc::channel();
         let writer = spawn_blocking(move || {
@@ -32,11 +34,11 @@ impl SnapshotFile {
             while stop.recv_timeout(SAVE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 if has_failed || !changes.is_empty() {
                     changes = changes.resubscribe();
-                    let saved = save(&path, &map).inspect_err(|error| tracing::warn!("{error}"));
+                    let saved = save(&file, &map).inspect_err(|error| tracing::warn!("{error}"));
                     has_failed = saved.is_err();
                 }
             }
-            save(&path, &map)
+            save(&file, &map)
         });
         Ok(Self { running, writer })
     }
@@ -48,26 +50,27 @@ impl SnapshotFile {
     }
 }
 
-fn restore(path: &Path, map: &Map) -> Result<()> {
+fn restore(path: &Path, map: &Map) -> Result<AtomicFile> {
+    let name = path.display();
+    let unusable = |error: io::Error| {
+        let advice = "each member needs its own file, in a directory where it can replace it";
+        format!("cannot save {name}: {error}; {advice}")
+    };
+    let file = AtomicFile::lock(path).map_err(unusable)?;
+
     let restored: Result<()> = match fs::read(path) {
         Ok(snapshot) => map.restore(&snapshot).map_err(Into::into),
-        // Saving now reveals an unusable path at startup.
-        Err(error) if error.kind() == ErrorKind::NotFound => return save(path, map),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error.into()),
     };
-    let path = path.display();
-    Ok(restored
-        .map_err(|error| format!("cannot restore {path}: {error}; move it away to start"))?)
+    restored.map_err(|error| format!("cannot restore {name}: {error}; move it away to start"))?;
+
+    // Saving now reveals an unusable path before the service accepts a write.
+    file.write(&map.snapshot()).map_err(unusable)?;
+    Ok(file)
 }
 
-/// Replaces the file atomically, so that a crash leaves the previous snapshot intact.
-fn save(path: &Path, map: &Map) -> Result<()> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".tmp");
-    let saved = File::create(&temporary).and_then(|mut file| {
-        file.write_all(&map.snapshot())?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)
-    });
-    Ok(saved.map_err(|error| format!("cannot save {}: {error}", path.display()))?)
+fn save(file: &AtomicFile, map: &Map) -> Result<()> {
+    let saved = file.write(&map.snapshot());
+    Ok(saved.map_err(|error| format!("cannot save {}: {error}", file.path.display()))?)
 }
