@@ -76,9 +76,12 @@ pub(crate) fn passes(features: Features) -> bool {
 fn run(features: Features, released_parity: u16) -> Result<(), String> {
     let wire = Rc::<RefCell<Wire>>::default();
     let mut candidates: Vec<Candidate> = (0..MEMBERS)
-        .map(|number| match number % 2 == released_parity {
-            true => start_released(number, features, &wire),
-            false => start_current(number, features, &wire),
+        .map(|number| {
+            if number % 2 == released_parity {
+                start_released(number, features, &wire)
+            } else {
+                start_current(number, features, &wire)
+            }
         })
         .collect();
     let mut previous_token = None;
@@ -96,9 +99,10 @@ fn run(features: Features, released_parity: u16) -> Result<(), String> {
             return Err(format!("{expected} has {token:?} after {previous_token:?}"));
         }
         previous_token = token;
-        match number < 2 {
-            true => (candidates[index].step_down)(),
-            false => drop(candidates.remove(index)),
+        if number < 2 {
+            (candidates[index].step_down)();
+        } else {
+            drop(candidates.remove(index));
         }
     }
     Ok(())

@@ -61,9 +61,10 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
             let program = &options.command[0];
             note(format_args!("error: cannot run {program:?}: {error}"));
             // The codes of a shell.
-            match error.kind() {
-                ErrorKind::NotFound => 127,
-                _ => 126,
+            if error.kind() == ErrorKind::NotFound {
+                127
+            } else {
+                126
             }
         }
     };

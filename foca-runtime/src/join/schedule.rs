@@ -382,7 +382,7 @@ mod tests {
         let now = seeds.poll_timeout().expect("a deadline");
         assert_eq!(now, Instant::from_micros(1_000));
         assert_eq!(seeds.handle_timeout(now, &Config::simple()), [3, 1, 2]);
-        assert_eq!(seeds.handle_timeout(now, &Config::simple()), []);
+        assert_eq!(seeds.handle_timeout(now, &Config::simple()), [0; 0]);
     }
 
     #[test]
@@ -499,7 +499,7 @@ mod tests {
         );
         assert_eq!(
             seeds.lookup_succeeded("c:7946", vec![9]),
-            [],
+            [0; 0],
             "nobody asked"
         );
         let due = seeds.poll_timeout().expect("a deadline");
