@@ -180,10 +180,16 @@ impl<I: Identity> Replica<I> {
     ) {
         self.patches.expire(now);
         let (store, random) = (&mut self.store, &mut self.random);
+
+        if self.anti_entropy.due <= now {
+            // This shares the backoff of anti-entropy, which bounds the cost.
+            self.greetings.resume(now);
+        }
         if self.greetings.due <= now {
             self.greetings
                 .run_round(now, store, &self.pulls, outbox, foca);
         }
+
         if self.anti_entropy.due <= now {
             if foca.status() != Status::Joined {
                 self.anti_entropy.due = Instant::MAX;
@@ -199,6 +205,7 @@ impl<I: Identity> Replica<I> {
                 self.gossip.drop_events(store);
             }
         }
+
         if self.gossip.due <= now {
             let targets = self.gossip.draw_targets(store, foca).into_iter();
             let targets: Vec<_> = targets.map(|id| to_peer(id, store, foca.codec())).collect();
@@ -211,6 +218,7 @@ impl<I: Identity> Replica<I> {
                 self.gossip.drop_events(store);
             }
         }
+
         if self.pulls.due() <= now && self.pulls.handle_timeout(now) {
             self.anti_entropy.expedite(now);
         }

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use foca_core::{Config, Instant, Member};
 use foca_meta::MetaSettings;
-use foca_sim_network::Network;
+use foca_sim_network::{Access, Link, Network};
 
 use crate::support::{
-    Host, Hosts, addr, insert_converged, join, member, millis, seconds, value, with_value,
+    Host, Hosts, addr, all_see, cluster, insert_converged, join, member, millis, seconds, value,
+    with_value,
 };
 
 /// Returns a network of devices that know each other.
@@ -106,10 +107,21 @@ fn greetings_by(responsive: u16, times: [Duration; 2], limit: Option<u32>) -> [u
 
 /// Rule: META-15
 #[test]
-fn each_device_adds_three_members_that_get_three_pings_each_and_32_at_a_time() {
-    for (devices, at_once, members) in [(0, 3, 3), (1, 6, 6), (5, 18, 18), (40, 32, 100)] {
-        let times = [millis(750), seconds(60)];
-        assert_eq!(greetings_by(devices, times, None), [at_once, 3 * members]);
+fn each_device_adds_three_members_and_32_are_greeted_at_a_time() {
+    for (devices, at_once) in [(0, 3), (1, 6), (5, 18), (40, 32)] {
+        let times = [millis(750), millis(1_750)];
+        assert_eq!(greetings_by(devices, times, None), [at_once, 3 * at_once]);
+    }
+}
+
+/// Rule: META-15
+#[test]
+fn silent_members_get_one_more_ping_per_anti_entropy_interval() {
+    for (devices, members) in [(0, 3), (5, 18), (40, 100)] {
+        let [before, after] = greetings_by(devices, [seconds(60), seconds(210)], None);
+        // The interval is ten seconds, with jitter.
+        let each = (after - before) / members;
+        assert!((12..=18).contains(&each), "{devices}: {each}");
     }
 }
 
@@ -117,7 +129,7 @@ fn each_device_adds_three_members_that_get_three_pings_each_and_32_at_a_time() {
 #[test]
 fn greetings_wait_for_the_rate_limit() {
     let [early, all] = greetings_by(40, [seconds(2), seconds(60)], Some(1_500));
-    assert!(early < 96 && all == 300, "{early} and {all}");
+    assert!(early < 96 && all >= 300, "{early} and {all}");
 }
 
 /// Rule: META-15
@@ -131,4 +143,121 @@ fn readers_greet_few_of_each_other() {
     let known = (1..200).filter(|n| host.foca.is_extended(&member(*n, 1)).is_some());
     assert!(known.count() < 20);
     assert!(!host.meta.as_ref().expect("has metadata").is_greeting());
+}
+
+/// Rule: META-15
+#[test]
+fn greetings_resume_after_the_link_was_down() {
+    for seed in 0..10 {
+        let mut network = devices(10..70, seed);
+        join(&mut network, with_value(0), 10);
+        network.run_for(seconds(10));
+
+        let newcomer = 100 + seed as u16;
+        let reader = Host::new(newcomer, 1, network.now());
+        join(&mut network, reader, 11);
+        network.run_for(millis(300));
+        network.partition(move |from, to| [from, to].contains(&&addr(newcomer)));
+        network.run_for(seconds(2));
+        network.heal();
+
+        network.run_for(seconds(10));
+        assert!(host(&network, newcomer).get(0).is_some(), "{seed}");
+    }
+}
+
+/// Adds a member with a value of `len` bytes to `members` others, 45 ms away. Returns the bytes
+/// that it sends in the ten seconds within which all must have that value.
+fn cost_of_joining(members: u16, len: usize, uplink: Access) -> u64 {
+    let mut network = cluster(members, 1);
+    network.set_link(Link {
+        latency: millis(40)..=millis(50),
+        ..Link::default()
+    });
+    network.set_access(&addr(members), uplink);
+
+    let bytes = vec![7; len];
+    let mut newcomer = Host::new(members, 1, network.now());
+    newcomer.set(network.now(), &bytes);
+    join(&mut network, newcomer, 0);
+    network.run_for(seconds(10));
+    assert!(all_see(&network, members, Some(&bytes)), "{members}");
+    host(&network, members).foca.stats().bytes_sent
+}
+
+/// Rule: META-15
+#[test]
+fn members_do_not_all_fetch_the_value_of_a_newcomer_from_it() {
+    let slow = Access {
+        bytes_per_second_out: 8_000.try_into().ok(),
+        ..Access::default()
+    };
+    for members in [4, 8, 16, 100] {
+        for (len, uplink) in [(2_000, slow.clone()), (10_000, Access::default())] {
+            let sent = cost_of_joining(members, len, uplink);
+            assert!(sent < 100_000, "{members} members, {len} bytes: {sent}");
+        }
+    }
+}
+
+/// Rule: META-15
+#[test]
+fn many_publishers_greet_a_new_device_only_if_they_do_not_outnumber_the_devices() {
+    for (publishers, devices, greets) in
+        [(8, 1, true), (9, 1, false), (20, 20, true), (21, 20, false)]
+    {
+        let mut network = cluster(publishers, 1);
+        for n in (100..100 + devices).rev() {
+            let device = Host::with(n, 1, &Config::lan(), None, network.now());
+            join(&mut network, device, 0);
+            network.run_for(seconds(2));
+        }
+        let knows = |n| {
+            host(&network, n)
+                .foca
+                .is_extended(&member(100, 1))
+                .is_some()
+        };
+        assert_eq!((0..publishers).all(knows), greets, "{publishers}");
+    }
+}
+
+/// Anti-entropy would take many rounds, because each asks one peer, which knows only its own value.
+/// Rule: META-15
+#[test]
+fn values_are_requested_from_their_owners_as_soon_as_those_respond() {
+    let config = Config::simple().with(|settings| settings.probe_period = seconds(3_600));
+    let config = config.expect("valid");
+    for is_support_known in [false, true] {
+        let new = |n| Host::with(n, 1, &config, Some(MetaSettings::default()), Instant::ZERO);
+        let mut network = Network::new(1);
+        // The owners have finished their gossip with a peer each, and do not reach each other.
+        for n in 1..=3 {
+            let mut owner = new(n);
+            owner.set(Instant::ZERO, &value(n, 0));
+            insert_converged(&mut network, vec![owner, new(10 + n)]);
+        }
+        network.run_for(seconds(60));
+        for n in 1..=3 {
+            network.with(&addr(n), |host, now| {
+                host.foca.restore(now, [Member::alive(member(0, 1))]);
+                // Without the event, the owner does not greet the reader.
+                while host.foca.poll_event().is_some() {}
+            });
+        }
+
+        let now = network.now();
+        let mut reader = Host::with(0, 1, &config, Some(MetaSettings::default()), now);
+        for owner in (1..=3).map(|n| member(n, 1)) {
+            reader.foca.restore(now, [Member::alive(owner)]);
+            if is_support_known {
+                reader.foca.note_extended(&owner);
+            }
+        }
+        reader.drain(now);
+        network.insert(addr(0), reader);
+        network.run_for(millis(750));
+        let values = host(&network, 0).visible_metadata();
+        assert_eq!(values.len(), 3, "{is_support_known}");
+    }
 }
