@@ -9,7 +9,8 @@ use core::time::Duration;
 pub struct Evidence {
     /// The datagram is too old to check for replay, so anyone may have recorded and sent it.
     pub may_be_replayed: bool,
-    /// The sender was challenged, because it has not proven that it receives at its address.
+    /// The sender has not proven that it receives at its address: it was challenged, or is known to
+    /// have departed.
     pub is_unverified: bool,
     /// The datagram completed an anti-entropy round with a peer that has the same member list.
     pub has_same_members: bool,

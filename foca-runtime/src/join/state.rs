@@ -39,7 +39,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         evidence: Option<Evidence>,
     ) {
         let signal = foca.take_join_signal();
-        // A challenged or possibly replayed datagram does not prove that its sender can receive
+        // An unverified or possibly replayed datagram does not prove that its sender can receive
         // from us. Nor does one about an alias.
         let is_from_member = matches!(
             signal,

@@ -134,3 +134,53 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         &self.joining.progress
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::{Config, NodeConfig, NodeId, PostcardCodec};
+
+    fn id(host: u8) -> NodeId {
+        NodeId::new(SocketAddr::from(([192, 0, 2, host], 7946)), 1)
+    }
+
+    /// A wildcard socket receives what the node sends to its former address, and a busy process
+    /// may read that only after it has moved back there.
+    #[test]
+    fn own_datagrams_do_not_end_the_detection_of_the_address() {
+        for config in [Config::lan(), Config::lan().foca2()] {
+            for seeds in [vec![], vec![id(1).socket_addr(), id(2).socket_addr()]] {
+                let node = NodeConfig::new(id(1), PostcardCodec).config(config.clone());
+                let mut now = Instant::ZERO;
+                let mut node = Node::new(node.seeds(seeds).random_seed(1), now).unwrap();
+                let mut socket: Vec<Vec<u8>> = Vec::new();
+
+                for host in [2, 1, 2, 1, 3, 1, 2, 3] {
+                    let moved = NodeId::new(id(host).socket_addr(), node.identity().generation());
+                    let report = AddressReport {
+                        is_assigned: false,
+                        moved: Some(moved),
+                    };
+                    node.handle_address_report(now, report);
+                    assert_eq!(*node.identity(), moved);
+
+                    for datagram in socket.drain(..) {
+                        let _ = node.handle_datagram(now, &datagram);
+                    }
+                    for _ in 0..100 {
+                        now = now + Duration::from_millis(100);
+                        node.handle_timeout(now);
+                        let mut out = [0; 1_500];
+                        while let Some((_, len)) = node.poll_transmit(now, &mut out) {
+                            socket.push(out[..len].to_vec());
+                        }
+                    }
+                }
+                assert_eq!(node.members().len(), 0);
+                assert!(node.stats().datagrams_accepted > 0 || config != Config::lan());
+            }
+        }
+    }
+}
