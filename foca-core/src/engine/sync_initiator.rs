@@ -183,6 +183,18 @@ impl<T: Types> Machine<T> {
         }
     }
 
+    /// Prefers a peer with extensions for the next round, if this one has failed with a peer that
+    /// has only the core and no round has found the same list yet. Such a peer may be a device at
+    /// its `members_max`, and then the other devices cannot agree with a newcomer either.
+    #[cfg(feature = "extensions")]
+    fn avoid_full_devices(&mut self) {
+        let slot = self.sync.peer().and_then(|id| self.members.find_active(id));
+        let is_core_only = slot.is_some_and(|slot| self.members[slot].is_extended == Some(false));
+        if is_core_only && !self.sync.has_agreed && self.sync.next_peer.is_none() {
+            self.sync.next_peer = self.draw_extended();
+        }
+    }
+
     fn finish_sync(&mut self, now: Instant, outcome: Outcome) {
         match outcome {
             Outcome::Equal => self.stats.comparisons_equal += 1,
@@ -190,6 +202,11 @@ impl<T: Types> Machine<T> {
             Outcome::NoProgress => self.stats.comparisons_fruitless += 1,
             Outcome::Busy(_) => self.stats.comparisons_unanswered += 1,
         }
+        #[cfg(feature = "extensions")]
+        if matches!(outcome, Outcome::NoProgress | Outcome::Busy(_)) {
+            self.avoid_full_devices();
+        }
+
         let base = self
             .members
             .pace()

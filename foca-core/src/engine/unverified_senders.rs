@@ -3,7 +3,7 @@
 //! No state is kept for an unverified sender. It receives at most [`AMPLIFICATION_FACTOR`] times
 //! the bytes that it sent, because its address may be spoofed.
 
-use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
+use crate::engine::outbox::{AMPLIFICATION_FACTOR, Payload, SizeLimit};
 use crate::engine::receive::Packet;
 use crate::engine::state_machine::{Machine, Types};
 use crate::membership::reply_limit::COST_HIGH;
@@ -75,6 +75,20 @@ impl<T: Types> Machine<T> {
         // Use half of the amplification budget, because a challenge may follow.
         let limit = SizeLimit::HeaderOnly(packet.datagram_bytes * AMPLIFICATION_FACTOR / 2);
         self.send(packet.header.src.clone(), reply, limit)
+    }
+
+    /// Handles a datagram from a sender for which the member table has no room. `has_proof` is
+    /// whether the datagram proves the sender's address.
+    pub(crate) fn handle_refused_sender(&mut self, packet: Packet<'_, T::I>, has_proof: bool) {
+        if !self.may_reply_to_unverified() {
+            return;
+        }
+        // The ack keeps the sender from suspecting us, and the list lets it join through others.
+        self.ack_probe(&packet);
+        if has_proof && let Message::Announce { nonce, .. } = packet.header.message {
+            let feed = Message::Feed { echo: nonce };
+            self.send_with(packet.header.src, feed, Payload::AllMembers);
+        }
     }
 
     /// Handles a datagram from a member suppressed by flap damping. A `Ping` gets an `Ack` without

@@ -359,3 +359,37 @@ fn full_node_still_acks_probes() {
         assert_eq!(node.all_members().count(), 1);
     }
 }
+
+/// Rule: JOIN-7
+#[test]
+fn full_node_lists_its_members_for_a_verified_newcomer() {
+    let config = Config::lan().with(|settings| settings.members_max = 10);
+    let known = (1..=10).map(|n| member(n, 0, Alive));
+    let mut node = node_with_members(config.expect("valid config"), known);
+    let mut announce = |proof| {
+        let request = packet(id(50), id(0), Message::Announce { nonce: 7, proof });
+        let mut sent = exchange(&mut node, NOW, &request);
+        assert_eq!(sent.len(), 1);
+        sent.remove(0).1
+    };
+
+    let Message::Challenge { cookie, .. } = announce(0).header.message else {
+        panic!("an unverified newcomer should be challenged");
+    };
+    let feed = announce(cookie);
+    assert_eq!(feed.header.message, Message::Feed { echo: 7 });
+    assert_eq!(feed.members.len(), 10);
+    assert_eq!(node.member(&addr(50)), None);
+}
+
+/// `Wire::Foca2` does not verify the sender, so a list would amplify a forged request.
+/// Rule: JOIN-7
+#[test]
+fn full_node_lists_nothing_on_the_foca2_wire() {
+    let config = Config::lan()
+        .foca2()
+        .with(|settings| settings.members_max = 1);
+    let mut node = node_with_members(config.expect("valid config"), [member(1, 0, Alive)]);
+    let request = packet(id(50), id(0), Message::Announce { nonce: 0, proof: 0 });
+    assert_eq!(exchange(&mut node, NOW, &request), []);
+}

@@ -48,6 +48,9 @@ where
     /// [`join_timeout`](crate::NodeConfig::join_timeout) expires. If no seed or saved member
     /// responds by then, it counts as the first member. It stays ready until it leaves.
     ///
+    /// If no peer has the same member list within a minute, the node logs a warning and becomes
+    /// ready anyway.
+    ///
     /// Subscribe to [`queries`](Self::queries) and [`user_events`](Self::user_events) first,
     /// because peers can send them before this node is ready.
     ///

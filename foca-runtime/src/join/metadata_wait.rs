@@ -70,18 +70,22 @@ impl MetadataWait {
         {
             return true;
         }
+
         if missing < self.fewest_missing {
             self.fewest_missing = missing;
             self.progress_at = now;
             self.check_at = now + CHECK_PERIOD;
             self.checks = 0;
         }
+
+        // A comparison from before the latest value arrived did not cover that value.
         let is_greeting = meta.is_greeting();
         let is_in_sync = meta.last_in_sync().is_some_and(|at| at > self.progress_at);
         let has_waited = !is_greeting && now >= self.started + META_WAIT;
         if has_waited && (is_in_sync || foca.draw_extended().is_none()) {
             return true;
         }
+
         if now < self.check_at {
             return false;
         }
@@ -91,6 +95,7 @@ impl MetadataWait {
             self.has_timed_out = true;
             return true;
         }
+
         meta.check_sync(foca);
         self.checks += 1;
         self.check_at = now + CHECK_PERIOD;

@@ -128,6 +128,7 @@ impl JoinProgress {
         if status == self.status {
             return;
         }
+
         if !self.is_participating() && self.expects_peers() {
             self.newcomer_until = Some(now + self.join_timeout);
         }
@@ -138,6 +139,7 @@ impl JoinProgress {
         if !self.is_ready {
             self.check_at = Some(now);
         }
+
         match status {
             Status::Alone => {}
             Status::Joined => {
@@ -207,6 +209,7 @@ impl JoinProgress {
         let config = foca.config();
         let has_anti_entropy = config.wire == Wire::Native && config.reconciliation.is_some();
         let mut missing = self.waits_for(now, has_anti_entropy);
+
         if missing.is_none() && !self.is_ready && self.status == Status::Joined {
             // Without anti-entropy nothing proves the list complete, so allow time for gossip.
             let is_settled =
@@ -219,7 +222,18 @@ impl JoinProgress {
                 is_over
             });
             missing = (!has_metadata || !is_settled).then_some(Missing::Meta);
+
+            if missing.is_none() && has_anti_entropy && !self.has_agreed {
+                tracing::warn!(
+                    "ready, although no peer has had the same member list for {} s; this member lists {} peers, and may \
+                     lead beside members that it does not know. Its seeds may have reached `members_max`, or have no \
+                     anti-entropy",
+                    AGREEMENT_WAIT.as_secs(),
+                    foca.members().len()
+                );
+            }
         }
+
         if missing != Some(Missing::Meta) {
             self.metadata = None;
         }
@@ -257,6 +271,7 @@ impl JoinProgress {
         if self.due.is_none_or(|due| now < due) {
             return false;
         }
+
         let waited = now.duration_since(self.since);
         for kind in [Cause::Unknown, Cause::Unresolved, Cause::Looped] {
             let mut seeds = self.seeds.clone();
@@ -265,6 +280,7 @@ impl JoinProgress {
             if seeds.is_empty() && (kind != Cause::Unknown || !self.seeds.is_empty()) {
                 continue;
             }
+
             let explanation = match kind {
                 Cause::Unknown => &format!(
                     "no member runs there, a firewall drops the traffic, it has another secret or cluster name, \
@@ -289,6 +305,7 @@ impl JoinProgress {
                 list_seeds(&seeds)
             );
         }
+
         self.due = Some(now + waited.clamp(INTERVAL_MIN, INTERVAL_MAX));
         self.log_next_join = true;
         true
