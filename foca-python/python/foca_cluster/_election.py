@@ -149,12 +149,11 @@ class BaseElection:
 
     def _job_leader(self) -> str | None:
         """Return the address of the member that is responsible for ticks, or ``ME``."""
-        leader = self.leader
-        self._has_seen_leader |= leader is not None
-        if leader and leader.is_me:
-            return ME if self.leadership else None
+        if leader := self.leader:
+            self._has_seen_leader = True
+            return ME if leader.is_me else leader.addr
         if self._has_seen_leader:
-            return leader.addr if leader else None
+            return None
 
         # A new member sees no leader for its first seconds, even if there is one. If it kept those
         # ticks, it would repeat them when it replaces that leader in a deploy.

@@ -357,7 +357,7 @@ class RunningNode:
         if self._server:
             self._server.handler = callback
         else:
-            self._server = Server(self, callback)
+            self._server = Server(self._native, callback, keep_alive=self)
 
     def prometheus(self) -> str:
         """Return all counters and member states in the Prometheus text format.

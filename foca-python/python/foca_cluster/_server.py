@@ -7,7 +7,6 @@ import queue
 import threading
 import time
 from contextlib import suppress
-from typing import Protocol
 
 from . import _native
 from ._callback import Callback, forward_exit, start_thread
@@ -23,20 +22,14 @@ HUNG_AFTER = 5.0
 """Seconds without a free thread after which the server warns. It is a query's default timeout."""
 
 
-class Node(Protocol):
-    """What a server needs of a node."""
-
-    _native: _native.Node
-
-
 class Server:
     """Responds to the queries of one node until it has stopped."""
 
-    def __init__(self, node: Node, handler: Callback) -> None:
+    def __init__(self, native: _native.Node, handler: Callback, keep_alive: object) -> None:
         self.handler = handler
         self.saturated = 0
         """How often all threads were busy."""
-        self._native = node._native
+        self._native = native
         self._free = threading.Semaphore(CALLS_MAX)
         self._accepted: queue.SimpleQueue[_native.Query | None] = queue.SimpleQueue()
         self._next_warning = time.monotonic()
@@ -45,12 +38,12 @@ class Server:
         try:
             for _ in range(CALLS_MAX):
                 start_thread("handler", self._work)
-            start_thread("server", lambda: self._accept(queries, node))
+            start_thread("server", lambda: self._accept(queries, keep_alive))
         except RuntimeError:
             self._accepted.put(None)
             raise
 
-    def _accept(self, queries: _native.Queries, _keep_alive: Node) -> None:
+    def _accept(self, queries: _native.Queries, _keep_alive: object) -> None:
         """Read a query only when a thread is free, because the node's queue is fair to callers."""
         try:
             with suppress(_native.EndedError):
