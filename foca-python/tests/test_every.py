@@ -5,6 +5,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 
 import foca_cluster
@@ -186,6 +187,30 @@ def test_exit_waits_for_a_run_but_not_for_a_hung_thread(python: Callable[..., Pr
     assert program.wait(timeout=60) == 0
 
 
+INTERRUPTED_LOGGING = """
+import threading
+node = blocking.join("127.0.0.1:0", profile="local", tags={"role": "worker"})
+signal.signal(signal.SIGTERM, lambda *_: node.leave())
+running = threading.Event()
+
+def hang(tick):
+    running.set()
+    time.sleep(600)
+
+node.election(role="worker").every(1, hang, timeout=0.1)
+with logging.lastResort.lock:
+    # On a busy machine, an earlier warning can block the scheduler before the first run.
+    running.wait(10)
+    signal.raise_signal(signal.SIGTERM)
+"""
+
+
+def test_leave_ends_in_a_signal_handler_that_interrupted_logging(
+    python: Callable[..., Program],
+) -> None:
+    assert python(INTERRUPTED_LOGGING).wait(timeout=60) == 0
+
+
 def generator(tick: int) -> Iterator[int]:
     yield tick
 
@@ -199,6 +224,7 @@ def test_invalid_arguments_are_rejected_at_once() -> None:
         (1, print, float("nan"), ValueError, "timeout"),
         (1, None, 1, TypeError, "one argument"),
         (1, lambda: None, 1, TypeError, "one argument"),
+        (1, partial(generator, "secret"), 1, TypeError, "one argument, not generator$"),
         (1, generator, 1, TypeError, "generator"),
     ]
     with blocking.join(ANY) as node:

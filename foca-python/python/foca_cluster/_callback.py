@@ -33,7 +33,7 @@ class Callback:
 
         # The first call may be a day away, so report now what cannot work.
         if not _takes_one_argument(function):
-            msg = f"expected a function that takes one argument, not {function!r}"
+            msg = f"expected a function that takes one argument, not {self.name}"
             raise TypeError(msg)
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             msg = f"{self.name} is a generator, so calling it would run nothing"

@@ -212,6 +212,11 @@ class Schedule:
         is_busy = any(job.pending or job.run or job.keeps_failing for job in self.jobs)
         return not is_busy and not self._wants_step_down and self._leave_deadline is None
 
+    @property
+    def longest_timeout(self) -> float:
+        """The seconds for which a leave may wait before the handover, and again after it."""
+        return max((job.timeout for job in self.jobs), default=0)
+
     def step_down(self) -> None:
         """Ask for a handover, which does not wait for running jobs."""
         self._wants_step_down = True
@@ -219,7 +224,7 @@ class Schedule:
     def leave(self, now: float) -> None:
         """Ask to stop. The jobs keep ticking until none is running."""
         if self._leave_deadline is None:
-            self._leave_deadline = now + max((job.timeout for job in self.jobs), default=0)
+            self._leave_deadline = now + self.longest_timeout
 
     def decide(self, now: float) -> Decision:
         """Return the next actions. Update all jobs first."""

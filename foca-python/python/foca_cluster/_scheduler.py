@@ -7,7 +7,7 @@ import os
 import queue
 import threading
 import time
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -26,6 +26,9 @@ _log = logging.getLogger("foca_cluster")
 
 POLL_INTERVAL = 0.05
 """Seconds between decisions while a tick, a run or a handover is pending."""
+
+HANDOVER_MAX = 2
+"""Seconds that a leave needs beyond its waits for runs, to find a moment between two ticks."""
 
 
 class Attempt(NamedTuple):
@@ -120,6 +123,13 @@ class Scheduler:
         self._commands.put(partial(self._leave, CALLER.get(None)))
         return self._finished
 
+    def wait_until_finished(self) -> None:
+        """Block until the node may leave, after ``finish``."""
+        # The thread cannot keep this limit itself if the caller is a signal handler that has
+        # interrupted `logging`, and so holds its lock.
+        limit = 2 * self._schedule.longest_timeout + HANDOVER_MAX
+        wait([self._finished], min(limit, threading.TIMEOUT_MAX))
+
     def stop(self) -> None:
         """Start no further run, and wait for none."""
         self._is_stopped = True
@@ -213,5 +223,8 @@ class Scheduler:
 
 def finish_all() -> None:
     """Wait for the jobs of all nodes of this process."""
-    for finished in [scheduler.finish() for scheduler in _active.copy()]:
-        finished.result()
+    schedulers = _active.copy()
+    for scheduler in schedulers:
+        scheduler.finish()
+    for scheduler in schedulers:
+        scheduler.wait_until_finished()

@@ -125,7 +125,8 @@ class Node(RunningNode):
         try:
             if self._scheduler.is_active:
                 checked_timeout(timeout)
-                self._scheduler.finish().result()
+                self._scheduler.finish()
+                self._scheduler.wait_until_finished()
         finally:
             self._begin_leave(timeout)
 
