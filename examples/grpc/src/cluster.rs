@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: CC0-1.0
 //! Membership and the assignment of shards.
 
+use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_runtime_tokio::{Addresses, Handle, MemberView, Ring, SeedStatus, View, join};
+use tokio::net::lookup_host;
 use tonic::transport::Endpoint;
 
 use crate::Result;
@@ -22,13 +24,34 @@ pub async fn start(bind: &str, seeds: &[String], grpc_port: Option<u16>) -> Resu
         config.cluster("kv").tags(tags).pause_tolerance(pause)
     })
     .await?;
+
     // A server that is alone creates all shards, which only a seed should do.
     let is_alone = node.ready().await?.len() == 1;
     let statuses: Vec<_> = node.seeds().into_iter().map(|(_, status)| status).collect();
     if is_alone && !statuses.is_empty() && !statuses.contains(&SeedStatus::Local) {
-        return Err(format!("no seed responded: {}", seeds.join(", ")).into());
+        let problem = format!("no seed responded: {}", seeds.join(", "));
+        if !is_in_seed_name(&node).await {
+            return Err(problem.into());
+        }
+
+        // If the hosts of one name exited, those that boot at different times would never meet.
+        let _ = writeln!(io::stderr(), "{problem}; waiting for another server");
+        let is_other_server = |member: &MemberView| !member.is_me && grpc_addr(member).is_some();
+        node.wait_until(|view| view.iter().any(is_other_server))
+            .await?;
     }
     Ok(node)
+}
+
+/// Returns whether a seed's name lists this node. It is `Local` only if it lists no other host.
+async fn is_in_seed_name(node: &Handle) -> bool {
+    for (seed, _) in node.seeds() {
+        let mut addrs = lookup_host(seed).await.into_iter().flatten();
+        if addrs.any(|addr| addr == node.identity().socket_addr()) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the gRPC address of a server, or `None` for a client.

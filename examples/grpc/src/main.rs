@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The `kv` program: a server, or a client that reads commands from standard input.
 
-use std::io::{self, BufRead as _};
+use std::io::{self, BufRead as _, Write as _};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,16 +25,19 @@ async fn run_server(bind: &str, seeds: &[String]) -> Result<()> {
     let ip = bind.parse::<SocketAddr>().or(Err(USAGE))?.ip();
     let incoming = TcpIncoming::bind((ip, 0).into())?.with_nodelay(Some(true));
     let node = cluster::start(bind, seeds, Some(incoming.local_addr()?.port())).await?;
+
     let server = Arc::new(Server::new(node.clone()));
     let service = KvServer::from_arc(Arc::clone(&server));
     // A task of its own keeps serving during the leave, because peers call until they know of it.
     let grpc = tonic::transport::Server::builder().serve_with_incoming(service, incoming);
     let grpc = tokio::spawn(grpc);
+
     #[cfg(unix)]
     let mut terminated = signal(SignalKind::terminate())?;
     #[cfg(windows)]
     let mut terminated = ctrl_close()?;
-    println!("serving as {}", node.identity());
+    // `println!` would panic if the log pipe is closed.
+    let _ = writeln!(io::stdout(), "serving as {}", node.identity());
 
     let drain = async {
         tokio::select! {

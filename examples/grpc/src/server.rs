@@ -5,6 +5,7 @@
 //! serves it, and an owner becomes the holder only after all other servers have stopped.
 
 use std::collections::HashMap;
+use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -81,7 +82,8 @@ impl Server {
             match error {
                 None if !view.me().is_some_and(is_serving) => return,
                 Some(error) if last_report.elapsed() > REPORT_INTERVAL => {
-                    eprintln!("cannot move a shard: {}", error.message());
+                    // `eprintln!` would panic if the log pipe is closed.
+                    let _ = writeln!(io::stderr(), "cannot move a shard: {}", error.message());
                     last_report = Instant::now();
                 }
                 _ => sleep(Duration::from_millis(100)).await,
@@ -109,6 +111,7 @@ impl Server {
         if slot.is_held_among(&servers) {
             return Ok(());
         }
+
         slot.is_held = false;
         let owner = self.node.identity().to_string();
         let request = FetchRequest {
@@ -116,6 +119,7 @@ impl Server {
             servers,
             owner,
         };
+
         // Views can skip steps, so an earlier ring would not reliably name the previous holder.
         let peers: Vec<_> = view
             .iter()
@@ -128,6 +132,7 @@ impl Server {
                 slot.copy = copy.into_inner();
             }
         }
+
         slot.is_held = true;
         slot.asked = request.servers;
         Ok(())
@@ -182,6 +187,7 @@ impl Kv for Server {
             return Ok(Response::new(Reply { value, holder }));
         }
         drop(slot);
+
         // A second hop could form a loop while views differ.
         let next = owner(&view, shard).filter(|m| !m.is_me && !command.is_forwarded);
         let Some(addr) = next.as_ref().and_then(grpc_addr) else {
