@@ -293,6 +293,7 @@ fn diagnose_value(
     };
     let compared = &unused[..unused.len().min(COMPARED_ITEMS_MAX)];
 
+    // An existing value, but in another case, quoted, in a list or written as a pattern.
     if let Some(known) = find_decorated(compared, values) {
         return Some(Cause::DecoratedValue(known.to_owned()));
     }

@@ -149,6 +149,7 @@ impl<T: Types> Machine<T> {
         if !self.has_anti_entropy() || !self.sync.expects(from) {
             return;
         }
+
         let found_here = self.apply_sync_records(now, slot);
         let found_there = self.inbox.sync_body.applied;
         let in_flight = self.sync.queries.in_flight_len();
@@ -158,6 +159,7 @@ impl<T: Types> Machine<T> {
         if !self.sync.is_in_progress() || is_repeated {
             return;
         }
+
         let found = u32::from(found_here) + u32::from(found_there);
         let is_complete = responses >= in_flight;
         let (found, is_too_long) =
@@ -165,6 +167,8 @@ impl<T: Types> Machine<T> {
                 .on_response(now, &self.config, token, is_complete, found);
         let is_done = self.sync.queries.is_empty();
         self.stats.comparisons_cut_short += u64::from(is_too_long && !is_done);
+
+        // Further requests are useless if either side has no room for more members (REC-14).
         let is_full = flags & FULL != 0 || self.members.is_full(now, &self.config);
         if is_equal {
             self.report(|join| join.evidence.has_same_members = true);

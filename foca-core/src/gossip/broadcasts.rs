@@ -45,7 +45,7 @@ impl<K: PartialOrd> BroadcastQueue<K> {
     }
 
     /// Queues a broadcast and removes those that it invalidates. Returns `false` if a queued one
-    /// supersedes it.
+    /// supersedes it. A full queue drops the one with the fewest remaining transmissions (ITEM-6).
     pub(crate) fn push(&mut self, bytes: &[u8], key: K, sends: u8, broadcasts_max: usize) -> bool {
         let outranked = |queued: &Broadcast<K>| key < queued.key;
         if self.broadcasts.iter().flatten().any(outranked) {

@@ -215,7 +215,7 @@ pub(crate) struct SyncRecord<'a, I> {
 /// Writes as many `records` as fit. They must be sorted by their position in the hash space.
 ///
 /// Returns the part of `range` that was covered, which ends just before the first record that did
-/// not fit, or `None` if no record fits.
+/// not fit and so may hold none. Returns `None` if no part of it can be covered.
 pub(crate) fn write_members<'a, I: Identity + 'a, C: Codec<I>>(
     writer: &mut Writer<'_>,
     codec: &C,

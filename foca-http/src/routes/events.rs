@@ -27,7 +27,7 @@ const CHUNK_BYTES: usize = 8_192;
 
 /// Responds with a stream of the events that follow the client's `Last-Event-ID`. Without that
 /// header, the stream starts `since` seconds in the past if that parameter is given, and otherwise
-/// with the next event.
+/// with the next event. With `follow=false`, it ends after the recorded events.
 pub(crate) fn events(
     history: &Arc<History>,
     mut params: Params,

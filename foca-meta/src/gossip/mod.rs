@@ -182,7 +182,7 @@ impl<I: Identity> Replica<I> {
         let (store, random) = (&mut self.store, &mut self.random);
 
         if self.anti_entropy.due <= now {
-            // This shares the backoff of anti-entropy, which bounds the cost.
+            // Even if a peer is known, because that may be another newcomer behind the same link.
             self.greetings.resume(now);
         }
         if self.greetings.due <= now {

@@ -80,6 +80,7 @@ impl<I: Addressable> Publisher<I> {
         I: Send + Sync + 'static,
     {
         let mut view = View::new();
+        // Hand out rings that share the cache's storage instead of copying it.
         view.rings = Arc::new(RingCache::sharing());
         // A placeholder until `publish` runs.
         let latest = Latest {
