@@ -46,6 +46,7 @@ def test_failures_and_a_hang_do_not_stop_a_job(caplog: pytest.LogCaptureFixture)
     asyncio.run(asyncio.wait_for(main(), 60))
     for text in ("job stops failed", "StopIteration", "job exits failed", "job hangs timed out"):
         assert text in caplog.text
+    assert "job hangs failed" not in caplog.text
 
 
 def test_leave_waits_for_a_run_unless_it_is_cancelled() -> None:

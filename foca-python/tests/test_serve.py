@@ -19,6 +19,7 @@ ACTIONS: dict[str, Callable[[Query], object]] = {
     # Each of the others fails with an error that contains its name.
     "StopIteration": lambda query: next(iter([])),
     "SystemExit": lambda query: sys.exit(),
+    "ZeroDivisionError: division by zero": lambda query: 1 / 0,
     "not int": lambda query: 0,
     "1,024": lambda query: bytes(2000),
     "declined": lambda query: query.fail("declined"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import queue
@@ -212,11 +213,14 @@ class Scheduler:
     def _work(self, job: Job, worker: _Worker) -> None:
         while (tick := worker.ticks.get()) is not None:
             has_failed = False
+            deadline = time.monotonic() + job.timeout
             try:
                 worker.callback(tick, job.timeout)
             except BaseException as error:
                 has_failed = True
-                _log.exception("job %s failed for tick %d", job.name, tick)
+                # The schedule logs a run that exceeds its timeout.
+                if not isinstance(error, asyncio.TimeoutError) or time.monotonic() < deadline:
+                    _log.exception("job %s failed for tick %d", job.name, tick)
                 forward_exit(error)
             self._commands.put(partial(job.on_finished, time.monotonic(), has_failed=has_failed))
 

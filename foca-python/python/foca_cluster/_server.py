@@ -97,6 +97,7 @@ class Server:
         if self._native.has_ended:
             return
         _log.error("query %r from %s failed", query.name, query.addr, exc_info=error)
-        # The handler may have responded already, and `repr` runs the application's code.
+        # The handler may have responded already, and `str` runs the application's code.
         with suppress(Exception):
-            query.fail(repr(error))
+            name, message = type(error).__name__, str(error)
+            query.fail(f"{name}: {message}" if message else name)
