@@ -17,6 +17,9 @@ use crate::util::member_ref::MemberRef;
 /// joined the election, such as an older release, and no member leads while that is first in line.
 pub(crate) const TAG: &str = "election";
 
+/// Name of the built-in query that asks an agent whether it leads.
+pub(crate) const LEADING: &str = "_leading";
+
 /// Adds the tag of the election `name`, if there is one, to the configured `tags`.
 pub(crate) fn with_tag(mut tags: Tags, name: Option<&str>) -> Result<Tags, Failure> {
     if let Some(name) = name

@@ -1,13 +1,15 @@
 //! `foca-agent lead`: running a command only on the leader.
 
 use std::ffi::OsString;
-use std::io::{self, ErrorKind};
+use std::fs::File;
+use std::io::{self, BufRead as _, ErrorKind};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{ExitCode, ExitStatus};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpgid, tcgetpgrp};
+use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -15,16 +17,22 @@ use tokio::time::sleep;
 
 use crate::Failure;
 use crate::cli::client_args::{ClientOptions, LeadOptions};
-use crate::client::connection::Agent;
+use crate::client::connection::{Agent, parse};
 use crate::client::output::{note, warn};
+use crate::client::schema::Response;
+use crate::election::{LEADING, TAG};
 use crate::signals::ignores_hangup;
 use crate::util::tasks::Tasks;
+use crate::util::time;
 
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long to wait for a leader. It is shorter than cron's minute, so that calls do not pile up.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long to wait for a candidate to say whether it leads. Queries allow no shorter time.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the agent keeps leading after a failed command has started.
 const LEAD_AT_LEAST: Duration = Duration::from_secs(2);
@@ -54,8 +62,11 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
         return Ok(ExitCode::SUCCESS);
     }
 
+    // Catch the signals first, so that none can end this process and leave the command running.
+    let mut signals = Forwarder::catch()
+        .map_err(|error| Failure::Running(format!("cannot catch signals: {error}")))?;
     let start = Instant::now();
-    let code = match run(&options.command).await {
+    let code = match signals.run(&options.command).await {
         Ok(status) => exit_code(status),
         Err(error) => {
             let program = &options.command[0];
@@ -69,9 +80,14 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
         }
     };
 
-    if code != 0 {
+    // A command that was told to stop says nothing about the health of this host.
+    if code != 0 && !signals.is_stopping {
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        sleep(step_down_delay(start.elapsed(), now.unwrap_or_default())).await;
+        tokio::select! {
+            () = sleep(step_down_delay(start.elapsed(), now.unwrap_or_default())) => {}
+            // Stepping down early could repeat the run, so the agent keeps leading.
+            _ = signals.caught.recv() => return Ok(ExitCode::from(code)),
+        }
         if let Err(failure) = agent.request_text("POST /v1/step-down", "") {
             warn(format_args!("cannot step down: {failure}"));
         }
@@ -82,9 +98,20 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
 /// Waits until there is a leader, and returns whether it is the agent.
 async fn is_leading(agent: &Agent, timeout: Duration) -> Result<bool, Failure> {
     let start = Instant::now();
+    let mut has_responded = false;
     loop {
         let time_left = timeout.saturating_sub(start.elapsed());
-        let Some(election) = agent.with_timeout(time_left).info()?.election else {
+        let info = match agent.with_timeout(time_left).info() {
+            // The agent may be restarting.
+            Err(Failure::NoAgent(_)) if has_responded && start.elapsed() < timeout => {
+                sleep(POLL_INTERVAL).await;
+                continue;
+            }
+            result => result?,
+        };
+        has_responded = true;
+
+        let Some(election) = info.election else {
             let problem = "the agent runs without --election";
             return Err(Failure::Running(problem.to_owned()));
         };
@@ -99,40 +126,92 @@ async fn is_leading(agent: &Agent, timeout: Duration) -> Result<bool, Failure> {
         if election.leader.is_some() {
             return Ok(election.leading);
         }
+
+        // A new agent reports no leader for the handover delay, even if there is one. Waiting would
+        // repeat that leader's run if this agent succeeds it. Older agents do not ask, or each
+        // handover would make all candidates query each other.
+        let is_new = time::now() - info.started < LEADER_TIMEOUT.as_secs_f64();
+        if is_new && peer_leads(agent, &election.name, &info.addr) {
+            return Ok(false);
+        }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Runs a program with its arguments, and passes signals on to it until it exits.
-async fn run(command: &[OsString]) -> io::Result<ExitStatus> {
-    // Catch the signals first, so that none can end this process and leave the command running.
-    let (sender, mut caught) = mpsc::channel(FORWARDED.len());
-    let mut listeners = Tasks::default();
-    for number in FORWARDED {
-        // Under `nohup` the command must inherit the ignored signal, which a handler would undo.
-        if number == Signal::SIGHUP && ignores_hangup() {
-            continue;
+/// Returns whether another candidate confirms that it leads. A failed query confirms nothing.
+fn peer_leads(agent: &Agent, election: &str, own_addr: &str) -> bool {
+    let query = json!({
+        "name": LEADING,
+        "tag": [format!("{TAG}={election}")],
+        "timeout": QUERY_TIMEOUT.as_secs(),
+    });
+    let agent = agent.with_timeout(QUERY_TIMEOUT);
+    let Ok(body) = agent.request("POST /v1/query", &query.to_string()) else {
+        return false;
+    };
+    body.lines()
+        .map_while(|line| parse::<Response>(&line.ok()?).ok())
+        .filter(|response| response.member.addr != own_addr)
+        .filter_map(|response| parse::<Value>(&response.output?).ok())
+        .any(|status| status["leading"] == true)
+}
+
+/// The handlers of the [`FORWARDED`] signals.
+struct Forwarder {
+    caught: mpsc::Receiver<Signal>,
+    /// Whether SIGINT or SIGTERM arrived while the command ran.
+    is_stopping: bool,
+    _listeners: Tasks,
+}
+
+impl Forwarder {
+    fn catch() -> io::Result<Self> {
+        let (sender, caught) = mpsc::channel(FORWARDED.len());
+        let mut listeners = Tasks::default();
+        for number in FORWARDED {
+            // Under `nohup` the command must inherit the ignored signal. A handler would undo that.
+            if number == Signal::SIGHUP && ignores_hangup() {
+                continue;
+            }
+            let mut listener = signal(SignalKind::from_raw(number as i32))?;
+            let sender = sender.clone();
+            listeners.spawn(async move {
+                while listener.recv().await.is_some() && sender.send(number).await.is_ok() {}
+            });
         }
-        let mut listener = signal(SignalKind::from_raw(number as i32))?;
-        let sender = sender.clone();
-        listeners.spawn(async move {
-            while listener.recv().await.is_some() && sender.send(number).await.is_ok() {}
-        });
+        Ok(Self {
+            caught,
+            is_stopping: false,
+            _listeners: listeners,
+        })
     }
 
-    let mut child = Command::new(&command[0]).args(&command[1..]).spawn()?;
-    loop {
-        tokio::select! {
-            status = child.wait() => return status,
-            Some(number) = caught.recv() => {
-                if let Some(pid) = child.id()
-                    && let Err(error) = kill(Pid::from_raw(pid.cast_signed()), number)
-                {
-                    warn(format_args!("cannot send {number} to the command: {error}"));
-                }
+    /// Runs a program with its arguments, and passes signals on to it until it exits.
+    async fn run(&mut self, command: &[OsString]) -> io::Result<ExitStatus> {
+        let mut child = Command::new(&command[0]).args(&command[1..]).spawn()?;
+        loop {
+            let number = tokio::select! {
+                status = child.wait() => return status,
+                Some(number) = self.caught.recv() => number,
+            };
+            self.is_stopping |= matches!(number, Signal::SIGINT | Signal::SIGTERM);
+            if let Some(pid) = child.id().map(|id| Pid::from_raw(id.cast_signed()))
+                && !terminal_delivers(number, pid)
+                && let Err(error) = kill(pid, number)
+            {
+                warn(format_args!("cannot send {number} to the command: {error}"));
             }
         }
     }
+}
+
+/// Returns whether a key such as Ctrl-C sends this signal to the process directly. That needs the
+/// foreground process group, which some commands leave, such as `timeout`.
+fn terminal_delivers(number: Signal, pid: Pid) -> bool {
+    matches!(number, Signal::SIGINT | Signal::SIGQUIT)
+        && File::open("/dev/tty").is_ok_and(|terminal| {
+            tcgetpgrp(terminal).is_ok_and(|group| getpgid(Some(pid)) == Ok(group))
+        })
 }
 
 /// Returns the exit code as a shell reports it: 128 plus the number of a fatal signal.
@@ -156,7 +235,7 @@ fn step_down_delay(elapsed: Duration, unix_time: Duration) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::io::{BufReader, Write as _};
     use std::os::unix::net::UnixListener;
     use std::{env, fs, process, thread};
 

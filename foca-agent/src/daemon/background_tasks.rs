@@ -57,7 +57,12 @@ impl Services {
 
         let keys = rotation.as_ref().map(|rotation| rotation.reporter.clone());
         let tuning = ActiveTuning::new(&context.handle.config(), context.options.transport);
-        let dispatcher = Dispatcher::new(&context.handle, keys.unwrap_or_default(), tuning.clone());
+        let dispatcher = Dispatcher::new(
+            &context.handle,
+            keys.unwrap_or_default(),
+            tuning.clone(),
+            context.election.clone(),
+        );
         let (service, history) = StatusService::without_thread(&context.handle);
         tasks.spawn(history);
 

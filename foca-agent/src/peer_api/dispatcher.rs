@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use foca_runtime_tokio::metadata::{AnyEvent, NamedEvent, UserEvents};
 use foca_runtime_tokio::{Handle, NodeId, Queries, Query};
+use serde_json::json;
 use tokio::time::Instant;
 
+use crate::election::{Election, LEADING};
 use crate::keyring::report::{KEYS, KeyReporter};
 use crate::peer_api::forget::forget;
 use crate::peer_api::status::{ActiveTuning, STATUS, Status};
@@ -23,6 +25,7 @@ pub(crate) struct Dispatcher {
     status: Option<CachedStatus>,
     keys: KeyReporter,
     tuning: ActiveTuning,
+    election: Option<Election>,
 }
 
 /// A response to the status query, which is reused until it expires.
@@ -34,7 +37,12 @@ struct CachedStatus {
 impl Dispatcher {
     /// Creates a dispatcher. It subscribes to queries and events immediately, so that those
     /// arriving before [`Self::run`] are not lost.
-    pub(crate) fn new(handle: &Handle, keys: KeyReporter, tuning: ActiveTuning) -> Self {
+    pub(crate) fn new(
+        handle: &Handle,
+        keys: KeyReporter,
+        tuning: ActiveTuning,
+        election: Option<Election>,
+    ) -> Self {
         Self {
             handle: handle.clone(),
             queries: handle.queries(),
@@ -42,6 +50,7 @@ impl Dispatcher {
             status: None,
             keys,
             tuning,
+            election,
         }
     }
 
@@ -80,6 +89,12 @@ impl Dispatcher {
             let _ = query.respond(&json);
             return;
         }
+        if query.name == LEADING {
+            let status = self.election.as_ref().map(Election::status);
+            let is_leading = status.is_some_and(|status| status.leading);
+            let _ = query.respond(json!({ "leading": is_leading }).to_string());
+            return;
+        }
         if query.name != STATUS {
             return;
         }
@@ -116,8 +131,13 @@ mod tests {
         };
         let on_event = move |from, _, event| sender.send((from, event)).expect("a reader");
         tokio::spawn(
-            Dispatcher::new(&handle, KeyReporter::default(), ActiveTuning::default())
-                .run(on_query, on_event),
+            Dispatcher::new(
+                &handle,
+                KeyReporter::default(),
+                ActiveTuning::default(),
+                None,
+            )
+            .run(on_query, on_event),
         );
 
         let timeout = Duration::from_secs(20);

@@ -1,9 +1,14 @@
 //! `--election`, and `foca-agent lead` as a crontab would run it.
 
-use std::fs;
+use std::io::Write as _;
+use std::net::Shutdown;
+use std::os::unix::fs::symlink;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
+use std::{fs, io, thread};
 
 use serde_json::{Value, json};
 
@@ -23,6 +28,12 @@ struct Line {
 impl Line {
     fn start(socket: &Path, script: &str) -> Self {
         let mut lead = command(&["lead", "sh", "-c", script]);
+        // As under cron, it is not in the foreground of a terminal.
+        lead.process_group(0);
+        Self::spawn(socket, lead)
+    }
+
+    fn spawn(socket: &Path, mut lead: Command) -> Self {
         lead.env("FOCA_AGENT", socket);
         lead.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = KillOnDrop(lead.spawn().expect("it starts"));
@@ -163,6 +174,89 @@ fn signals_reach_the_command() {
     line.wait_for_output("started");
     signal(line.process.0.id(), "TERM");
     assert_eq!(line.finish().0, 143);
+}
+
+#[test]
+fn new_agent_leaves_the_run_to_a_leader_that_it_does_not_see() {
+    let cluster = TestCluster::new("lead-new");
+    let (a, a_socket) = candidate(&cluster, "a", &[]);
+    wait_for_leader(&a_socket, "a");
+    // The quorum prolongs the first seconds, in which an agent reports no leader.
+    let (_b, b_socket) = candidate(&cluster, "b", &["--quorum", "3", "-a", &a.addr.to_string()]);
+    assert_eq!(hosts_that_run(&[("a", &a_socket), ("b", &b_socket)]), ["a"]);
+    assert_eq!(election(&b_socket)["leader"], Value::Null);
+}
+
+#[test]
+fn wait_continues_through_a_restart_of_the_agent() {
+    let cluster = TestCluster::new("lead-restart");
+    let (_old, old_socket) = candidate(&cluster, "old", &["--quorum", "2"]);
+    let socket = old_socket.with_file_name("proxy");
+    assert_eq!(cli(&socket, "lead echo ran").0, 10);
+
+    // Relay the first request, and drop the next two, of which one is the query.
+    let listener = UnixListener::bind(&socket).expect("a socket");
+    let proxy = thread::spawn(move || {
+        let (client, _) = listener.accept().expect("a client");
+        let agent = UnixStream::connect(old_socket).expect("an agent");
+        thread::scope(|scope| {
+            scope.spawn(|| io::copy(&mut &client, &mut &agent));
+            io::copy(&mut &agent, &mut &client).expect("a response");
+            client.shutdown(Shutdown::Write).expect("a client");
+        });
+        listener.incoming().take(2).for_each(drop);
+    });
+    let line = Line::start(&socket, "echo ran");
+    wait_until(TIMEOUT, "requests fail", || {
+        proxy.is_finished().then_some(())
+    });
+
+    let (_new, new_socket) = candidate(&cluster, "new", &[]);
+    fs::remove_file(&socket).expect("the socket file");
+    symlink(new_socket, &socket).expect("a link");
+    assert_eq!(line.finish(), (0, "ran\n".to_owned()));
+}
+
+#[test]
+fn signal_cancels_the_step_down() {
+    let cluster = TestCluster::new("lead-stop");
+    let (agent, socket) = candidate(&cluster, "a", &[]);
+    for name in ["TERM", "INT"] {
+        let after = format!("(while kill -0 $$; do :; done; kill -{name} $PPID) 2>&- & exit 7");
+        let during =
+            format!("trap 'exit 7' {name}; kill -{name} $PPID; while sleep 0.05; do :; done");
+        for script in [after, during] {
+            assert_eq!(Line::start(&socket, &script).finish().0, 7);
+            assert_eq!(election(&socket)["leading"], true, "{script}");
+        }
+    }
+    assert!(!agent.has_line("as requested through the control socket"));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs util-linux")]
+fn ctrl_c_reaches_the_command_once() {
+    let cluster = TestCluster::new("lead-terminal");
+    let (_agent, socket) = candidate(&cluster, "a", &[]);
+    // Two signals can merge, so `lead` is stopped until the terminal's has been handled.
+    let foreground = "trap 'echo INT; kill -CONT $PPID; n=1' INT; kill -STOP $PPID";
+    for (wrapper, setup) in [("", foreground), ("setsid", "trap 'echo INT; n=1' INT")] {
+        let job =
+            format!("n=; {setup}; echo started; until [ $n ]; do sleep 0.05; done; sleep 0.5");
+        // The outer shell stays, because `script` stops when its own child does.
+        let shell = format!(r#"trap : INT; "$AGENT" lead {wrapper} sh -c "$JOB"; exit"#);
+        let mut terminal = launcher("script");
+        terminal.args(["-qec", &shell, "/dev/null"]);
+        terminal.env("SHELL", "/bin/sh").env("JOB", job);
+        terminal.env("AGENT", env!("CARGO_BIN_EXE_foca-agent"));
+
+        let mut line = Line::spawn(&socket, terminal);
+        line.wait_for_output("started");
+        let mut keyboard = line.process.0.stdin.take().expect("piped");
+        keyboard.write_all(b"\x03").expect("a terminal");
+        let (_, output) = line.finish();
+        assert_eq!(output.matches("INT").count(), 1, "{wrapper}: {output}");
+    }
 }
 
 #[test]
