@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use foca_core::{Config, Instant, Member};
+use foca_core::{Config, Instant, Member, State};
 use foca_meta::MetaSettings;
 use foca_sim_network::{Access, Link, Network};
 
@@ -260,4 +260,22 @@ fn values_are_requested_from_their_owners_as_soon_as_those_respond() {
         let values = host(&network, 0).visible_metadata();
         assert_eq!(values.len(), 3, "{is_support_known}");
     }
+}
+
+/// They would delay readiness, and take the turns of active members.
+/// Rule: META-15
+#[test]
+fn departed_members_are_not_greeted() {
+    let mut reader = Host::new(0, 1, Instant::ZERO);
+    for state in [State::Alive, State::Down] {
+        let mut record = Member::alive(member(1, 1));
+        record.state = state;
+        reader.foca.merge(Instant::ZERO, [record]);
+        reader.drain(Instant::ZERO);
+    }
+    let mut network = Network::new(1);
+    network.insert(addr(0), reader);
+    network.run_for(millis(750));
+    let meta = host(&network, 0).meta.as_ref().expect("has metadata");
+    assert!(!meta.is_greeting());
 }

@@ -191,13 +191,17 @@ fn device_delays_readiness_by_its_greeting() {
 
 /// The greetings have long ended, but the seed holds a value that the newcomer has no room for.
 #[test]
-fn newcomer_waits_five_seconds_for_a_peer_with_the_same_metadata() {
+fn newcomer_waits_for_the_same_metadata_until_five_seconds_after_the_last_new_value() {
     let net = Net::new();
     let mut members = vec![start(&net, &Config::lan(), 0, 1, 0)];
     members[0]
         .handle
         .set_tag("bulk", &"x".repeat(9_000))
         .unwrap();
+    members.push(net.start(1, 1, |node| {
+        let node = node.config(Config::lan()).seeds([Net::addr(0)]);
+        node.meta_settings(MetaSettings::default())
+    }));
     run(&net, &mut members, 5 * SECOND, || false);
 
     let mut settings = MetaSettings::default();
@@ -206,8 +210,11 @@ fn newcomer_waits_five_seconds_for_a_peer_with_the_same_metadata() {
         let node = node.config(Config::lan()).seeds([Net::addr(0)]);
         node.meta_settings(settings).tags([("role", "server")])
     }));
-    let node = members[1].handle.clone();
+    let node = members[2].handle.clone();
     let is_ready = || node.readiness().is_ready();
+    assert!(!run(&net, &mut members, 3 * SECOND, is_ready));
+
+    members[1].handle.set_tag("role", "late").unwrap();
     assert!(!run(&net, &mut members, 5 * SECOND, is_ready));
     assert!(run(&net, &mut members, SECOND, is_ready));
     assert_eq!(node.driver_stats().metadata_timeouts, 1);
