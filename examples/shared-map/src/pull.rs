@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::pin::pin;
+use std::time::Duration;
 
 use foca_runtime::{Handle, NodeId, QueryError, SeedStatus};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -15,7 +17,12 @@ use crate::store::Id;
 use crate::wire::{encode, hash};
 
 /// Maximum rounds of comparisons in a pull. Under steady writes, the newest range always differs.
-const ROUNDS_MAX: usize = 8;
+/// Four rounds narrow a million records down to 16.
+const ROUNDS_MAX: usize = 4;
+
+/// How long a new member waits for all its peers, in case the first is synced but empty. After
+/// that, one synced peer is enough: a join can take a minute, and each pull under load seconds.
+const ALL_PEERS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of concurrent comparisons.
 const COMPARISONS_MAX: usize = 16;
@@ -29,12 +36,28 @@ pub(crate) type Status = Option<Result<(), Error>>;
 /// Pulls from each peer that appears, and from a random one in each period, until the node stops.
 pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Status>) {
     let (node, replica) = (&protocol.queries.node, &protocol.replica);
-    if node.ready().await.is_err() {
-        return;
-    }
+    let clock = &protocol.queries.clock;
+    let report = |is_synced| {
+        // This also restores the tag after the application has replaced all tags.
+        let _ = node.set_tag(&replica.name, if is_synced { SYNCED } else { SYNCING });
+        if is_synced {
+            status.send_replace(Some(Ok(())));
+        }
+    };
+
+    let deadline = clock.now() + ALL_PEERS_TIMEOUT;
+    let mut ready = pin!(node.ready());
+    let mut is_ready = tokio::select! {
+        biased;
+        result = &mut ready => match result {
+            Ok(_) => true,
+            Err(_) => return,
+        },
+        () = clock.sleep(ALL_PEERS_TIMEOUT) => false,
+    };
 
     let mut updates = node.watch();
-    let mut period = protocol.queries.clock.sleep(replica.settings.period);
+    let mut period = clock.sleep(replica.settings.period);
     // Whether the latest pull from each active peer succeeded.
     let mut results = BTreeMap::new();
     let mut is_synced = false;
@@ -49,24 +72,28 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
             let is_ok = pull(protocol, peer).await.is_ok();
             results.insert(peer, is_ok);
             is_synced |= is_ok && peers[&peer] == SYNCED;
+            if is_synced && clock.now() >= deadline {
+                report(is_synced);
+            }
             continue;
         }
 
         // A peer that is not synced may be as empty as we are, so it counts only with all others.
         let is_isolated = peers.is_empty() && expects_peers(node);
-        is_synced |= !is_isolated && results.values().all(|is_ok| *is_ok);
-        // This also restores the tag after the application has replaced all tags.
-        let _ = node.set_tag(&replica.name, if is_synced { SYNCED } else { SYNCING });
-        if is_synced {
-            status.send_replace(Some(Ok(())));
-        } else if is_isolated {
+        is_synced |= is_ready && !is_isolated && results.values().all(|is_ok| *is_ok);
+        report(is_synced);
+        if is_ready && is_isolated && !is_synced {
             status.send_replace(Some(Err(Error::Isolated)));
         }
 
         tokio::select! {
             biased;
+            result = &mut ready, if !is_ready => match result {
+                Ok(_) => is_ready = true,
+                Err(_) => return,
+            },
             () = &mut period => {
-                period = protocol.queries.clock.sleep(replica.settings.period);
+                period = clock.sleep(replica.settings.period);
                 if let Some(peer) = results.keys().copied().min_by_key(random) {
                     results.remove(&peer);
                 }

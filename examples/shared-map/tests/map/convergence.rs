@@ -247,7 +247,7 @@ impl Run {
 
     /// Writes until all members are synced, and agree on the keys that are no longer written.
     fn repair_under_load(&mut self) -> Result<(), String> {
-        for _ in 0..240 {
+        for step in 1..=240 {
             self.step_under_load()?;
             let hosts = || self.cluster.net.machines().map(|(_, host)| host);
             let values = |host: &Host| -> Vec<_> {
@@ -257,6 +257,7 @@ impl Run {
             if hosts().all(|host| host.map.synced().now_or_never() == Some(Ok(())))
                 && hosts().map(values).collect::<BTreeSet<_>>().len() == 1
             {
+                println!("repaired after {:?}", STEP * step);
                 return Ok(());
             }
         }
