@@ -185,6 +185,24 @@ fn retention_of_ten_years_keeps_younger_values_and_reports_older_ones() {
 }
 
 #[test]
+fn start_with_a_misspelt_retention_keeps_older_values_in_the_file() {
+    let path = new_path("misspelt");
+    write_snapshot(&path, [("flag".into(), 100), ("new".into(), 1)]);
+    let mistaken = Service::spawn(command(&[], &path).env("SHARED_MAP_RETENSION", "315360000"));
+    mistaken.serving().terminate();
+
+    let service = Service::spawn(&mut with_retention("315360000", &path)).serving();
+    assert_eq!(service.request("GET", "/keys", ""), "200 flag\nnew\n");
+}
+
+#[test]
+fn start_logs_its_settings_as_plain_text() {
+    let mut command = with_retention("7200", Path::new(""));
+    Service::spawn(command.env_remove("SHARED_MAP_SNAPSHOT"))
+        .logged("retention=7200s snapshot=None rate=25000000 encrypted=true");
+}
+
+#[test]
 fn invalid_retention_stops_the_start() {
     for seconds in ["", "0", "-1", "30d"] {
         let command = with_retention(seconds, &new_path("invalid"));

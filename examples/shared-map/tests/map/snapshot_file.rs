@@ -62,11 +62,44 @@ fn links_are_followed_even_before_their_target_exists() {
 }
 
 #[test]
+fn changed_links_do_not_move_the_saves_away_from_the_lock() {
+    let (link, first, second) = (new_path("moved"), new_path("locked"), new_path("unlocked"));
+    let directory = link.with_file_name("directory");
+    symlink(first.parent().unwrap(), &directory).unwrap();
+    symlink(directory.join(first.file_name().unwrap()), &link).unwrap();
+    let service = Service::start(&[], &link);
+
+    for (link, target) in [(&link, &*second), (&directory, second.parent().unwrap())] {
+        fs::remove_file(link).unwrap();
+        symlink(target, link).unwrap();
+    }
+    service.request("PUT", "/keys/key", "value");
+    service.terminate();
+
+    let restarted = Service::start(&[], &first);
+    assert_eq!(restarted.request("GET", "/keys/key", ""), "200 value");
+}
+
+#[test]
+fn deleted_snapshot_is_saved_again_at_exit() {
+    let path = new_path("deleted");
+    let service = Service::start(&[], &path);
+    fs::remove_file(&path).unwrap();
+    service.terminate();
+    assert!(path.exists());
+}
+
+#[test]
 fn path_that_leads_to_no_file_stops_the_start() {
     let path = new_path("cycle");
     symlink(&path, &path).unwrap();
     assert_fails(command(&[], &path), "cannot save");
     assert_fails(command(&[], path.parent().unwrap()), "not a regular file");
+    assert_fails(command(&[], "".as_ref()), "must be the path of a file");
+    assert_fails(
+        command(&[], &path.with_file_name("missing/")),
+        "cannot save",
+    );
 }
 
 #[test]

@@ -8,6 +8,7 @@ use std::path::{self, Path, PathBuf};
 use fs4::{FileExt, TryLockError};
 
 pub(crate) struct AtomicFile {
+    /// Links are resolved only once, so that writes stay beside the lock.
     pub(crate) path: PathBuf,
     /// The system releases the lock when the process ends, even in a crash.
     _lock: File,
@@ -16,8 +17,8 @@ pub(crate) struct AtomicFile {
 impl AtomicFile {
     /// Becomes the only writer of `path`, which need not exist yet.
     pub(crate) fn lock(path: &Path) -> io::Result<Self> {
-        let target = follow_links(path)?;
-        let (directory, name) = directory_and_name(&target)?;
+        let path = follow_links(path)?;
+        let (directory, name) = directory_and_name(&path)?;
 
         // A lock on the file itself would be lost with each replacement.
         let lock_path = directory.join(format!(".{name}.lock"));
@@ -39,18 +40,16 @@ impl AtomicFile {
             }
         }
 
-        let path = path.to_owned();
         Ok(Self { path, _lock: lock })
     }
 
     /// Replaces the content, and waits until it is on the disk.
     pub(crate) fn write(&self, content: &[u8]) -> io::Result<()> {
-        let target = follow_links(&self.path)?;
-        let (directory, name) = directory_and_name(&target)?;
+        let (directory, name) = directory_and_name(&self.path)?;
 
         // A rename cannot leave its file system. After an error, dropping this file deletes it.
         let mut file = tempfile::NamedTempFile::with_prefix_in(temporary_prefix(&name), directory)?;
-        if let Ok(previous) = fs::metadata(&target) {
+        if let Ok(previous) = fs::metadata(&self.path) {
             #[cfg(unix)]
             {
                 use std::os::unix::fs::{MetadataExt, fchown};
@@ -64,7 +63,7 @@ impl AtomicFile {
         file.as_file().sync_all()?;
 
         // The rename survives a power failure only once the directory is synced.
-        file.persist(&target)?;
+        file.persist(&self.path)?;
         #[cfg(unix)]
         File::open(directory)?.sync_all()?;
         Ok(())
@@ -83,7 +82,15 @@ fn follow_links(path: &Path) -> io::Result<PathBuf> {
 
     match fs::read_link(path) {
         Ok(target) => follow_links(&path.with_file_name(target)),
-        Err(_) => path::absolute(path),
+        Err(_) if path.to_string_lossy().ends_with(path::is_separator) => {
+            Err(ErrorKind::NotFound.into())
+        }
+        Err(_) => {
+            let path = path::absolute(path)?;
+            let (directory, _) = directory_and_name(&path)?;
+            let name = path.file_name().unwrap_or_default();
+            Ok(directory.canonicalize()?.join(name))
+        }
     }
 }
 

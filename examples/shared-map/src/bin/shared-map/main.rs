@@ -31,6 +31,7 @@ async fn main() -> ExitCode {
     // Reporting a closed log pipe would panic, and so would `eprintln!`.
     tracing_subscriber::fmt()
         .with_writer(io::stderr)
+        .with_ansi(false)
         .log_internal_errors(false)
         .init();
     if let Err(error) = run().await {
@@ -58,6 +59,14 @@ async fn run() -> Result<()> {
             .ok_or("SHARED_MAP_RETENTION must be a number of seconds, at least 1")?;
         settings.retention = Duration::from_secs(seconds);
     }
+    let snapshot = variable("SHARED_MAP_SNAPSHOT")?;
+    if snapshot.as_deref() == Some("") {
+        return Err("SHARED_MAP_SNAPSHOT must be the path of a file".into());
+    }
+
+    // This reveals a misspelt variable. Unknown ones are no error, because Kubernetes sets some.
+    let (retention, encrypted) = (settings.retention, secret.is_some());
+    info!(?retention, ?snapshot, rate, encrypted, "starting");
 
     let listener = TcpListener::bind(http).await;
     let listener = listener.map_err(|error| format!("cannot listen on {http}: {error}"))?;
@@ -68,14 +77,20 @@ async fn run() -> Result<()> {
     })
     .await?;
 
-    let outcome = serve(&node, rate, settings, listener).await;
+    let outcome = serve(&node, rate, settings, snapshot, listener).await;
     let left = node.leave_gracefully(EXIT_TIMEOUT).await;
     outcome?;
     Ok(left?)
 }
 
 /// Runs the map until a signal arrives, and then passes its writes to the peers and the file.
-async fn serve(node: &Handle, rate: u32, settings: Settings, listener: TcpListener) -> Result<()> {
+async fn serve(
+    node: &Handle,
+    rate: u32,
+    settings: Settings,
+    snapshot: Option<String>,
+    listener: TcpListener,
+) -> Result<()> {
     // Subscribe first, because peers send queries as soon as they see the map's tag.
     let mut queries = node.queries();
     let large = LargeQueries::new(node, sleep, rate);
@@ -88,7 +103,7 @@ async fn serve(node: &Handle, rate: u32, settings: Settings, listener: TcpListen
     });
 
     // Restore before the task runs, so that peers do not sync with a partial replica.
-    let file = match variable("SHARED_MAP_SNAPSHOT")? {
+    let file = match snapshot {
         Some(path) => Some(SnapshotFile::open(path.into(), map.clone()).await?),
         None => None,
     };

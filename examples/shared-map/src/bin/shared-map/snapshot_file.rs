@@ -38,12 +38,17 @@ impl SnapshotFile {
                     has_failed = saved.is_err();
                 }
             }
-            save(&file, &map)
+
+            // Stopping a member that has the wrong retention must not erase the older entries.
+            if has_failed || !changes.is_empty() || !file.path.exists() {
+                save(&file, &map)?;
+            }
+            Ok(())
         });
         Ok(Self { running, writer })
     }
 
-    /// Saves the map a last time.
+    /// Saves the map a last time, if it has changed.
     pub(crate) async fn close(self) -> Result<()> {
         drop(self.running);
         self.writer.await?
@@ -58,15 +63,20 @@ fn restore(path: &Path, map: &Map) -> Result<AtomicFile> {
     };
     let file = AtomicFile::lock(path).map_err(unusable)?;
 
-    let restored: Result<()> = match fs::read(path) {
-        Ok(snapshot) => map.restore(&snapshot).map_err(Into::into),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+    let restored: Result<_> = match fs::read(&file.path) {
+        Ok(snapshot) => map
+            .restore(&snapshot)
+            .map(|()| snapshot)
+            .map_err(Into::into),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(map.snapshot()),
         Err(error) => Err(error.into()),
     };
-    restored.map_err(|error| format!("cannot restore {name}: {error}; move it away to start"))?;
+    let snapshot = restored
+        .map_err(|error| format!("cannot restore {name}: {error}; move it away to start"))?;
 
-    // Saving now reveals an unusable path before the service accepts a write.
-    file.write(&map.snapshot()).map_err(unusable)?;
+    // Saving now reveals an unusable path before the service accepts a write. The bytes stay the
+    // same, because the map has dropped what a mistaken retention or clock made expire.
+    file.write(&snapshot).map_err(unusable)?;
     Ok(file)
 }
 
