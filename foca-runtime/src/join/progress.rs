@@ -226,8 +226,8 @@ impl JoinProgress {
             if missing.is_none() && has_anti_entropy && !self.has_agreed {
                 tracing::warn!(
                     "ready, although no peer has had the same member list for {} s; this member lists {} peers, and may \
-                     lead beside members that it does not know. Its seeds may have reached `members_max`, or have no \
-                     anti-entropy",
+                     lead beside members that it does not know. Its seeds may have reached `members_max`, have no \
+                     anti-entropy, or respond more slowly than `probe_rtt`",
                     AGREEMENT_WAIT.as_secs(),
                     foca.members().len()
                 );
