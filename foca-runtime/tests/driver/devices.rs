@@ -191,7 +191,7 @@ fn device_delays_readiness_by_its_greeting() {
 
 /// The greetings have long ended, but the seed holds a value that the newcomer has no room for.
 #[test]
-fn newcomer_waits_for_the_same_metadata_until_five_seconds_after_the_last_new_value() {
+fn newcomer_waits_for_the_same_metadata_until_five_seconds_after_the_last_progress() {
     let net = Net::new();
     let mut members = vec![start(&net, &Config::lan(), 0, 1, 0)];
     members[0]
@@ -214,7 +214,8 @@ fn newcomer_waits_for_the_same_metadata_until_five_seconds_after_the_last_new_va
     let is_ready = || node.readiness().is_ready();
     assert!(!run(&net, &mut members, 3 * SECOND, is_ready));
 
-    members[1].handle.set_tag("role", "late").unwrap();
+    // One value fewer is missing.
+    members[1].handle.leave();
     assert!(!run(&net, &mut members, 5 * SECOND, is_ready));
     assert!(run(&net, &mut members, SECOND, is_ready));
     assert_eq!(node.driver_stats().metadata_timeouts, 1);
