@@ -196,7 +196,7 @@ fn newcomer_waits_for_the_same_metadata_until_five_seconds_after_the_last_progre
     let mut members = vec![start(&net, &Config::lan(), 0, 1, 0)];
     members[0]
         .handle
-        .set_tag("bulk", &"x".repeat(9_000))
+        .set_tag("bulk", "x".repeat(9_000))
         .unwrap();
     members.push(net.start(1, 1, |node| {
         let node = node.config(Config::lan()).seeds([Net::addr(0)]);
