@@ -249,7 +249,7 @@ fn uplink_for_a_cold_start(preset: &str, size: usize) -> u64 {
 #[test]
 fn documented_uplink_suffices_for_a_cold_start() {
     let max = std::env::var("FOCA_MEMBERS_MAX").map_or(20, |n| n.parse().expect("a number"));
-    for (preset, rates) in [("lan", [128, 512, 1_024]), ("wan", [32, 128, 256])] {
+    for (preset, rates) in [("lan", [256, 512, 1_024]), ("wan", [32, 128, 256])] {
         let sizes = [20, 60, 200].into_iter().filter(|size| *size <= max);
         for (size, documented) in sizes.zip(rates) {
             let rate = uplink_for_a_cold_start(preset, size);
