@@ -97,7 +97,11 @@ class Server:
         if self._native.has_ended:
             return
         _log.error("query %r from %s failed", query.name, query.addr, exc_info=error)
-        # The handler may have responded already, and `str` runs the application's code.
+
+        # `str` runs the application's code, and can return surrogates, which UTF-8 cannot encode.
+        name, message = type(error).__name__, ""
         with suppress(Exception):
-            name, message = type(error).__name__, str(error)
+            message = str(error).encode(errors="backslashreplace").decode()
+        # The handler may have responded already.
+        with suppress(Exception):
             query.fail(f"{name}: {message}" if message else name)
