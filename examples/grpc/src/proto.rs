@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The gRPC messages, and the service that `build.rs` generates.
-#![allow(missing_docs, unused_qualifications, reason = "partly generated")]
+#![allow(
+    clippy::too_many_lines,
+    missing_docs,
+    unused_qualifications,
+    reason = "partly generated"
+)]
 
 use std::collections::BTreeMap;
 
