@@ -1,4 +1,4 @@
-//! What a cluster's recovery from an event costs.
+//! Convergence times, false Downs and traffic after an event.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

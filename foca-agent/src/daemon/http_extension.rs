@@ -1,4 +1,4 @@
-//! What the agent adds to the `/v1/info` and `/metrics` of `foca-http`.
+//! The agent's additional fields in `/v1/info`, and its metrics in `/metrics`.
 
 use std::collections::BTreeSet;
 
