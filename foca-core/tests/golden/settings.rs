@@ -3,9 +3,9 @@
 use foca_core::Config;
 use serde_json::Value;
 
-const LATEST: &str = include_str!("settings/d79a4ebe.json");
+const LATEST: &str = include_str!("settings/1bcf7847.json");
 
-const RELEASES: [&str; 11] = [
+const RELEASES: [&str; 12] = [
     include_str!("settings/52e86ea.json"),
     include_str!("settings/4434260.json"),
     include_str!("settings/e907e2d.json"),
@@ -16,6 +16,7 @@ const RELEASES: [&str; 11] = [
     include_str!("settings/585a2ea1.json"),
     include_str!("settings/0856805f.json"),
     include_str!("settings/982e5914.json"),
+    include_str!("settings/d79a4ebe.json"),
     LATEST,
 ];
 
