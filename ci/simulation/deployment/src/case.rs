@@ -1,0 +1,125 @@
+//! A deployment and its event, as `ci/simulation/regressions.py` draws them.
+
+use std::num::NonZeroU32;
+use std::ops::Range;
+use std::time::Duration;
+
+use foca_core::Config;
+use foca_sim_network::{Access, Link};
+use serde::Deserialize;
+
+#[derive(Clone, Copy, Deserialize, PartialEq)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Event {
+    Join,
+    /// The process is killed and starts again at once.
+    Restart,
+    /// The host is silent for a while, and then starts a new process.
+    Reboot,
+    DeviceReboot,
+    TagChange,
+    Crash,
+    Pause,
+    Partition,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Preset {
+    Fast,
+    Lan,
+    Wan,
+}
+
+/// Hosts are numbered, the agents first. An agent has tags, and a device only the core.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Case {
+    pub(crate) event: Event,
+    pub(crate) agents: u16,
+    devices: u16,
+    /// The number of hosts that the event affects.
+    affected: u16,
+    /// Whether those are the first agents, which include the leader, or the last.
+    affects_leader: bool,
+    joins_through_device: bool,
+    preset: Preset,
+    round_trip_ms: u64,
+    loss_percent: u32,
+    /// The size of an affected agent's tags.
+    pub(crate) tag_bytes: usize,
+    /// An affected host's uplink in kbit/s, or 0 for no limit.
+    uplink_kbit: u32,
+    pub(crate) random_seed: u64,
+}
+
+impl Case {
+    pub(crate) fn hosts(&self) -> Range<u16> {
+        0..self.agents + self.devices
+    }
+
+    pub(crate) fn affected(&self) -> Range<u16> {
+        let end = if self.event == Event::DeviceReboot {
+            self.hosts().end
+        } else if self.affects_leader {
+            self.affected
+        } else {
+            self.agents
+        };
+        end - self.affected..end
+    }
+
+    /// Returns whether an agent joins the election. Affected agents and others do, but only a few
+    /// of each, because a large election would take most of the simulation's time.
+    pub(crate) fn is_candidate(&self, host: u16) -> bool {
+        host < 3 || host + 3 >= self.agents
+    }
+
+    /// Returns the seed with which the cluster forms. The event does not affect it.
+    pub(crate) fn first_seed(&self) -> u16 {
+        let unaffected = self.hosts().find(|host| !self.affected().contains(host));
+        unaffected.expect("the event spares an agent")
+    }
+
+    /// Returns the seed of the hosts that start during the event.
+    pub(crate) fn later_seed(&self) -> u16 {
+        if self.joins_through_device {
+            self.agents
+        } else {
+            self.first_seed()
+        }
+    }
+
+    pub(crate) fn config(&self) -> Config {
+        match self.preset {
+            Preset::Fast => Config::fast(),
+            Preset::Lan => Config::lan(),
+            Preset::Wan => Config::wan(),
+        }
+    }
+
+    /// Returns the time in which a cluster with this preset forms, or gets over an event.
+    pub(crate) fn settling_time(&self) -> Duration {
+        Duration::from_secs(match self.preset {
+            Preset::Fast => 6,
+            Preset::Lan => 30,
+            Preset::Wan => 90,
+        })
+    }
+
+    pub(crate) fn link(&self) -> Link {
+        let one_way = Duration::from_millis(self.round_trip_ms) / 2;
+        Link {
+            latency: one_way * 9 / 10..=one_way * 11 / 10,
+            loss_per_million: self.loss_percent * 10_000,
+            ..Link::default()
+        }
+    }
+
+    pub(crate) fn uplink(&self) -> Access {
+        Access {
+            bytes_per_second_out: NonZeroU32::new(self.uplink_kbit * 125),
+            ..Access::default()
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Simulates one event in one deployment. Takes the case and prints the figures, both as JSON.
+//!
+//! `ci/simulation/regressions.py` compiles this program against each version that it compares, so it can
+//! use only what all of them have.
+
+mod case;
+mod cluster;
+mod figures;
+mod host;
+
+use std::error::Error;
+use std::time::Duration;
+
+use crate::case::{Case, Event};
+use crate::cluster::{Cluster, addr};
+use crate::figures::Traffic;
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let case = std::env::args().nth(1).ok_or("expected a case")?;
+    let case: Case = serde_json::from_str(&case)?;
+
+    // The cluster forms on a perfect network, and is not measured meanwhile, because that traffic
+    // would hide the event's.
+    let mut cluster = Cluster::new(case);
+    for host in case.hosts() {
+        if case.event != Event::Join || !case.affected().contains(&host) {
+            cluster.start(host, case.first_seed());
+        }
+    }
+    cluster.network.run_for(case.settling_time());
+    cluster.network.set_link(case.link());
+
+    let traffic = Traffic::tap(&mut cluster);
+    interrupt(&mut cluster, &case);
+    recover(&mut cluster, &case);
+    let figures = figures::measure(&mut cluster, case.settling_time(), &traffic);
+    println!("{}", serde_json::to_string(&figures)?);
+    Ok(())
+}
+
+/// Takes the affected hosts away, for as long as the event does.
+fn interrupt(cluster: &mut Cluster, case: &Case) {
+    let affected = case.affected();
+    let outage = match case.event {
+        Event::Join | Event::TagChange => Duration::ZERO,
+        Event::Crash => {
+            affected.for_each(|host| cluster.power_off(host));
+            Duration::ZERO
+        }
+        Event::Restart => {
+            affected.for_each(|host| cluster.kill(host));
+            Duration::from_secs(1)
+        }
+        Event::Reboot | Event::DeviceReboot => {
+            affected.for_each(|host| cluster.power_off(host));
+            case.settling_time() / 2
+        }
+        Event::Pause => {
+            affected.for_each(|host| cluster.network.pause(&addr(host)));
+            case.settling_time() / 4
+        }
+        Event::Partition => {
+            let side = addr(affected.start)..addr(affected.end);
+            let network = &mut cluster.network;
+            network.partition(move |from, to| side.contains(from) != side.contains(to));
+            case.settling_time() / 2
+        }
+    };
+    cluster.network.run_for(outage);
+}
+
+/// Starts or resumes the affected hosts, behind their uplinks.
+fn recover(cluster: &mut Cluster, case: &Case) {
+    for host in case.affected() {
+        cluster.network.set_access(&addr(host), case.uplink());
+        match case.event {
+            Event::Join | Event::Restart | Event::Reboot | Event::DeviceReboot => {
+                cluster.start(host, case.later_seed());
+            }
+            Event::TagChange => cluster.change_tags(host),
+            Event::Pause => cluster.network.resume(&addr(host)),
+            Event::Partition => cluster.network.heal(),
+            Event::Crash => {}
+        }
+    }
+}
