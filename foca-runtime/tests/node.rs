@@ -11,7 +11,7 @@ use foca_runtime::limits::ADDRS_PER_NAME_MAX;
 use foca_runtime::protocol::{Member, Node, Reject};
 use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec, Status};
 
-#[path = "driver/log.rs"]
+#[path = "driver/support/log.rs"]
 mod log;
 
 use log::Log;

@@ -109,7 +109,7 @@ fn page_shows_this_code() {
     let sources = [
         include_str!("recipes.rs"),
         include_str!("../src/client.rs"),
-        include_str!("../../../foca-agent/tests/agent/embedded.rs"),
+        include_str!("../../../foca-agent/tests/agent/commands/embedded.rs"),
     ];
     for block in blocks {
         assert!(sources.iter().any(|code| code.contains(block)), "{block}");

@@ -3,7 +3,7 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use crate::harness::{Agent, TIMEOUT, directory, wait_until};
+use crate::support::harness::{Agent, TIMEOUT, directory, wait_until};
 
 /// Longer than the graceful leave timeout.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(6);
@@ -70,7 +70,7 @@ fn crash_and_graceful_leave_are_distinguished() {
 #[cfg(target_os = "linux")]
 #[test]
 fn peers_use_the_advertised_address() {
-    if !crate::namespace::is_isolated("cluster::peers_use_the_advertised_address") {
+    if !crate::support::namespace::is_isolated() {
         return;
     }
     let directory = directory("identity");
@@ -180,7 +180,7 @@ fn unresponsive_seeds_are_logged() {
 #[cfg(target_os = "linux")]
 #[test]
 fn reachable_agent_warns_without_a_cluster_name() {
-    if !crate::namespace::is_isolated("cluster::reachable_agent_warns_without_a_cluster_name") {
+    if !crate::support::namespace::is_isolated() {
         return;
     }
     let directory = directory("unnamed");

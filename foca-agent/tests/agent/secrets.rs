@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
+use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 #[cfg(target_os = "linux")]
-use crate::namespace::{bind_mount, is_isolated};
+use crate::support::namespace::{bind_mount, is_isolated};
 
 /// Generates the secret files `one` and `two`, and returns their contents.
 fn secrets(directory: &Path) -> [String; 2] {
@@ -129,7 +129,7 @@ fn secret_is_rotated_while_agents_run() {
 #[cfg(target_os = "linux")]
 #[test]
 fn keys_queries_every_address_of_a_name() {
-    if !is_isolated("secrets::keys_queries_every_address_of_a_name") {
+    if !is_isolated() {
         return;
     }
     let directory = directory("names-of-members");
@@ -329,7 +329,7 @@ fn unreadable_credential_prevents_startup() {
 #[cfg(target_os = "linux")]
 #[test]
 fn out_of_memory_in_key_derivation_is_an_error() {
-    let mut command = crate::harness::launcher("sh");
+    let mut command = crate::support::harness::launcher("sh");
     // Enough to start, but not for 19 MiB more. The code of a debug build alone takes 19 MiB.
     let kib = if cfg!(debug_assertions) {
         32_768
@@ -381,8 +381,8 @@ fn secret_comes_from_the_environment_and_from_systemd() {
         .env("FOCA_SECRET", &one)
         .stdout(writer)
         .stderr(std::process::Stdio::piped());
-    let mut unread = crate::harness::KillOnDrop(command.spawn().expect("it starts"));
-    let stderr = crate::harness::Lines::new(unread.0.stderr.take().expect("piped"));
+    let mut unread = crate::support::harness::KillOnDrop(command.spawn().expect("it starts"));
+    let stderr = crate::support::harness::Lines::new(unread.0.stderr.take().expect("piped"));
     assert_eq!((unread.wait().code(), &*stderr.into_text()), (Some(0), ""));
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
+use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 
 /// Waits until the members in a `--members-json` file satisfy `wanted`, and returns them.
 fn members(path: &Path, what: &str, wanted: impl Fn(&[Value]) -> bool) -> Vec<Value> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_runtime::{Event, Status};
 
-use crate::sim::{Member, Net};
+use crate::support::sim::{Member, Net};
 
 fn run(net: &Net, members: &mut [Member], duration: Duration) {
     let mut all: Vec<&mut Member> = members.iter_mut().collect();

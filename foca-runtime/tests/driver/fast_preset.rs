@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use foca_runtime::{Config, Event, Liveness, MemberView};
 
-use crate::mock_io::MockMember;
-use crate::sim::{Member, Net};
+use crate::support::mock_io::MockMember;
+use crate::support::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(50);

@@ -1,0 +1,325 @@
+//! `--election`, and `foca-agent lead` as a crontab would run it.
+
+use std::io::Write as _;
+use std::net::Shutdown;
+use std::os::unix::fs::symlink;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{fs, io, thread};
+
+use serde_json::{Value, json};
+
+use crate::support::client::{TestCluster, cli, cli_output};
+use crate::support::harness::{
+    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, launcher, run_to_completion, signal,
+    wait_until,
+};
+use crate::support::http::{get, send};
+
+/// A running `foca-agent lead sh -c SCRIPT`.
+struct Line {
+    process: KillOnDrop,
+    output: Lines,
+}
+
+impl Line {
+    fn start(socket: &Path, script: &str) -> Self {
+        let mut lead = command(&["lead", "sh", "-c", script]);
+        // As under cron, it is not in the foreground of a terminal.
+        lead.process_group(0);
+        Self::spawn(socket, lead)
+    }
+
+    fn spawn(socket: &Path, mut lead: Command) -> Self {
+        lead.env("FOCA_AGENT", socket);
+        lead.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = KillOnDrop(lead.spawn().expect("it starts"));
+        let output = Lines::new(process.0.stdout.take().expect("piped"));
+        Self { process, output }
+    }
+
+    fn wait_for_output(&self, line: &str) {
+        wait_until(TIMEOUT, line, || {
+            self.output.snapshot().pop().filter(|last| last == line)
+        });
+    }
+
+    /// Closes the command's stdin, and returns the exit code and the output.
+    fn finish(mut self) -> (i32, String) {
+        drop(self.process.0.stdin.take());
+        let code = self.process.wait().code().expect("not killed by a signal");
+        (code, self.output.into_text())
+    }
+}
+
+fn election(socket: &Path) -> Value {
+    let info: Value = serde_json::from_str(&cli(socket, "info --json").1).expect("JSON");
+    info["election"].clone()
+}
+
+fn wait_for_leader(socket: &Path, name: &str) {
+    wait_until(TIMEOUT, &format!("{name} leads"), || {
+        (election(socket)["leader"]["name"] == name).then_some(())
+    });
+}
+
+/// Starts a candidate in the election `cron`, and waits for its control socket.
+fn candidate(cluster: &TestCluster, name: &str, extra_args: &[&str]) -> (Agent, PathBuf) {
+    let (agent, socket) = cluster.start(name, &[&["--election", "cron"], extra_args].concat());
+    assert_eq!(cli(&socket, "wait --timeout 20s").0, 0);
+    (agent, socket)
+}
+
+/// Runs a script on each host, and returns the names of those that printed something.
+fn hosts_that_run(hosts: &[(&'static str, &Path)]) -> Vec<&'static str> {
+    let start = |(name, socket): &(_, &Path)| (*name, Line::start(socket, "echo ran"));
+    let lines: Vec<_> = hosts.iter().map(start).collect();
+    let ran = lines.into_iter().filter_map(|(name, line)| {
+        let (code, output) = line.finish();
+        assert_eq!(code, 0, "{name}");
+        (!output.is_empty()).then_some(name)
+    });
+    ran.collect()
+}
+
+#[test]
+fn leader_is_reported_once_there_is_a_quorum() {
+    let cluster = TestCluster::new("lead-quorum");
+    // The most senior member has no --election, like an older release.
+    let (plain, plain_socket) = cluster.start("plain", &["--http", "127.0.0.1:0"]);
+    let seed = plain.addr.to_string();
+    let options = ["--quorum", "2", "--http", "127.0.0.1:0", "-a", &seed];
+    let (a, a_socket) = candidate(&cluster, "a", &options);
+
+    let alone = json!({"name": "cron", "quorum": 2, "leader": null, "leading": false});
+    assert_eq!(election(&a_socket), alone);
+    assert!(get(&a, "/metrics").contains("\nfoca_election_has_leader 0\n"));
+    let info = |socket| cli(socket, "info").1;
+    assert!(info(&a_socket).contains("\nelection cron, quorum 2: no leader\n"));
+    let waiting = Line::start(&a_socket, "echo ran");
+
+    let (b, b_socket) = candidate(&cluster, "b", &options);
+    assert_eq!(waiting.finish(), (0, "ran\n".to_owned()));
+    wait_for_leader(&b_socket, "a");
+    b.wait_for_line("the leader is a");
+    assert!(info(&a_socket).contains("quorum 2: this agent leads\n"));
+    assert!(info(&b_socket).contains("quorum 2: a leads\n"));
+    assert!(get(&b, "/metrics").contains("\nfoca_election_has_leader 1\n"));
+    let leader = format!(r#"{{"addr":"{}","name":"a"}},"leading":false"#, a.addr);
+    assert!(get(&b, "/v1/info").contains(&leader));
+
+    assert!(send(&a, "POST", "/v1/step-down").starts_with("HTTP/1.1 405"));
+    assert_eq!(election(&a_socket)["leading"], true);
+
+    assert_eq!(election(&plain_socket), Value::Null);
+    assert!(!get(&plain, "/metrics").contains("foca_election"));
+    let refusal = "error: the agent runs without --election\n".to_owned();
+    assert_eq!(cli(&plain_socket, "lead echo ran"), (1, refusal));
+}
+
+#[test]
+fn failing_line_moves_the_others_without_repeating_or_stopping_them() {
+    let cluster = TestCluster::new("lead-lines");
+    let (a, a_socket) = candidate(&cluster, "a", &[]);
+    let (_b, b_socket) = candidate(&cluster, "b", &["-a", &a.addr.to_string()]);
+    let hosts = [("a", &*a_socket), ("b", &*b_socket)];
+    wait_for_leader(&a_socket, "a");
+    wait_for_leader(&b_socket, "a");
+
+    // One minute's lines. The long one runs until its stdin is closed.
+    let long = Line::start(&a_socket, "echo started; cat; echo finished");
+    long.wait_for_output("started");
+    assert_eq!(hosts_that_run(&hosts), ["a"]);
+    let start = Instant::now();
+    let failing = Line::start(&a_socket, "exit 7");
+    assert_eq!(failing.finish(), (7, String::new()));
+    assert!(start.elapsed() >= Duration::from_secs(2));
+
+    // The next lines fall into the handover.
+    wait_until(TIMEOUT, "b learns that a has stepped down", || {
+        (election(&b_socket)["leader"]["name"] != "a").then_some(())
+    });
+    assert_eq!(hosts_that_run(&hosts), ["b"]);
+    assert_eq!(long.finish(), (0, "started\nfinished\n".to_owned()));
+
+    assert_eq!(cli_output(&b_socket, "tags election=").0, 0);
+    wait_for_leader(&a_socket, "a");
+    assert_eq!(hosts_that_run(&hosts), ["a"]);
+}
+
+#[test]
+fn signals_reach_the_command() {
+    let cluster = TestCluster::new("lead-signals");
+    let (_agent, socket) = candidate(&cluster, "a", &[]);
+    let names = ["HUP", "INT", "QUIT", "USR1", "USR2", "TERM"];
+    let traps = names.map(|name| format!("trap 'echo {name}' {name}; "));
+    let script = traps.concat() + "trap 'echo TERM; exit' TERM; echo started; ";
+    let line = Line::start(&socket, &(script + "while sleep 0.05; do :; done"));
+    line.wait_for_output("started");
+    for name in names {
+        signal(line.process.0.id(), name);
+        line.wait_for_output(name);
+    }
+    assert_eq!(line.finish().0, 0);
+
+    let mut nohup = launcher("nohup");
+    nohup.args([env!("CARGO_BIN_EXE_foca-agent"), "lead", "sh", "-c"]);
+    nohup.arg("kill -HUP $$").env("FOCA_AGENT", &socket);
+    assert!(run_to_completion(TIMEOUT, nohup).status.success());
+
+    let line = Line::start(&socket, "echo started; exec sleep 60");
+    line.wait_for_output("started");
+    signal(line.process.0.id(), "TERM");
+    assert_eq!(line.finish().0, 143);
+}
+
+#[test]
+fn new_agent_leaves_the_run_to_a_leader_that_it_does_not_see() {
+    let cluster = TestCluster::new("lead-new");
+    let (a, a_socket) = candidate(&cluster, "a", &[]);
+    wait_for_leader(&a_socket, "a");
+    // The quorum prolongs the first seconds, in which an agent reports no leader.
+    let (_b, b_socket) = candidate(&cluster, "b", &["--quorum", "3", "-a", &a.addr.to_string()]);
+    assert_eq!(hosts_that_run(&[("a", &a_socket), ("b", &b_socket)]), ["a"]);
+    assert_eq!(election(&b_socket)["leader"], Value::Null);
+}
+
+#[test]
+fn wait_continues_through_a_restart_of_the_agent() {
+    let cluster = TestCluster::new("lead-restart");
+    let (_old, old_socket) = candidate(&cluster, "old", &["--quorum", "2"]);
+    let socket = old_socket.with_file_name("proxy");
+    assert_eq!(cli(&socket, "lead echo ran").0, 10);
+
+    // Relay the first request, and drop the next two, of which one is the query.
+    let listener = UnixListener::bind(&socket).expect("a socket");
+    let proxy = thread::spawn(move || {
+        let (client, _) = listener.accept().expect("a client");
+        let agent = UnixStream::connect(old_socket).expect("an agent");
+        thread::scope(|scope| {
+            scope.spawn(|| io::copy(&mut &client, &mut &agent));
+            io::copy(&mut &agent, &mut &client).expect("a response");
+            client.shutdown(Shutdown::Write).expect("a client");
+        });
+        listener.incoming().take(2).for_each(drop);
+    });
+    let line = Line::start(&socket, "echo ran");
+    wait_until(TIMEOUT, "requests fail", || {
+        proxy.is_finished().then_some(())
+    });
+
+    let (_new, new_socket) = candidate(&cluster, "new", &[]);
+    fs::remove_file(&socket).expect("the socket file");
+    symlink(new_socket, &socket).expect("a link");
+    assert_eq!(line.finish(), (0, "ran\n".to_owned()));
+}
+
+#[test]
+fn signal_cancels_the_step_down() {
+    let cluster = TestCluster::new("lead-stop");
+    let (agent, socket) = candidate(&cluster, "a", &[]);
+    for name in ["TERM", "INT"] {
+        let after = format!("(while kill -0 $$; do :; done; kill -{name} $PPID) 2>&- & exit 7");
+        let during =
+            format!("trap 'exit 7' {name}; kill -{name} $PPID; while sleep 0.05; do :; done");
+        for script in [after, during] {
+            assert_eq!(Line::start(&socket, &script).finish().0, 7);
+            assert_eq!(election(&socket)["leading"], true, "{script}");
+        }
+    }
+    assert!(!agent.has_line("as requested through the control socket"));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs util-linux")]
+fn ctrl_c_reaches_the_command_once() {
+    let cluster = TestCluster::new("lead-terminal");
+    let (_agent, socket) = candidate(&cluster, "a", &[]);
+    // Two signals can merge, so `lead` is stopped until the terminal's has been handled.
+    let foreground = "trap 'echo INT; kill -CONT $PPID; n=1' INT; kill -STOP $PPID";
+    for (wrapper, setup) in [("", foreground), ("setsid", "trap 'echo INT; n=1' INT")] {
+        let job =
+            format!("n=; {setup}; echo started; until [ $n ]; do sleep 0.05; done; sleep 0.5");
+        // The outer shell stays, because `script` stops when its own child does.
+        let shell = format!(r#"trap : INT; "$AGENT" lead {wrapper} sh -c "$JOB"; exit"#);
+        let mut terminal = launcher("script");
+        terminal.args(["-qec", &shell, "/dev/null"]);
+        terminal.env("SHELL", "/bin/sh").env("JOB", job);
+        terminal.env("AGENT", env!("CARGO_BIN_EXE_foca-agent"));
+
+        let mut line = Line::spawn(&socket, terminal);
+        line.wait_for_output("started");
+        let mut keyboard = line.process.0.stdin.take().expect("piped");
+        keyboard.write_all(b"\x03").expect("a terminal");
+        let (_, output) = line.finish();
+        assert_eq!(output.matches("INT").count(), 1, "{wrapper}: {output}");
+    }
+}
+
+#[test]
+fn command_that_cannot_start_counts_as_failed() {
+    let cluster = TestCluster::new("lead-missing");
+    let (agent, socket) = candidate(&cluster, "a", &[]);
+    let arguments = (0, "--agent x --help\n".to_owned());
+    assert_eq!(cli(&socket, "lead env echo --agent x --help"), arguments);
+
+    let (code, error) = cli(&socket, "lead /nonexistent/report");
+    assert_eq!(code, 127);
+    assert!(error.starts_with("error: cannot run \"/nonexistent/report\""));
+    agent.wait_for_line("stepping down, as requested through the control socket");
+}
+
+#[test]
+fn tag_follows_the_election_of_the_startup() {
+    let config = directory("lead-config-file").join("agent.toml");
+    let write = |text: &str| fs::write(&config, text).expect("a file");
+    write("election = \"cron\"\nquorum = 2");
+    let cluster = TestCluster::new("lead-config");
+    let (_agent, socket) = cluster.start("a", &["--config", config.to_str().expect("UTF-8")]);
+    assert_eq!(cli(&socket, "wait --timeout 20s").0, 0);
+    let tags = || cli(&socket, "tags").1;
+    assert_eq!(tags(), "election=cron\n");
+
+    write("election = \"other\"\ntag = { role = \"db\" }");
+    assert_eq!(cli_output(&socket, "reload").0, 0);
+    assert_eq!(tags(), "election=cron\nrole=db\n");
+    assert_eq!(election(&socket)["quorum"], 2);
+
+    // The agent could not start again with this file.
+    write("election = \"other\"\ntag = { election = \"cron\" }");
+    assert_eq!(cli_output(&socket, "reload").0, 1);
+
+    assert_eq!(cli(&socket, "tags election=other").0, 1);
+    for (line, expected) in [
+        ("tags election=", ""),
+        ("tags election=cron", "election=cron\n"),
+    ] {
+        assert_eq!(cli_output(&socket, line).1, format!("{expected}role=db\n"));
+    }
+}
+
+#[test]
+fn invalid_election_options_are_rejected() {
+    let directory = directory("lead-options");
+    fs::write(directory.join("tags"), "election=other").expect("a file");
+    let conflict = "the tag election=other conflicts with --election cron";
+    for (options, code, message) in [
+        ("--election cron --tag election=other", 9, conflict),
+        ("--election cron --tag election=other --check", 9, conflict),
+        ("--election cron --tags tags", 9, conflict),
+        ("--election cron --tag election=cron --check", 0, ""),
+        ("--election cron --quorum 0", 2, "--quorum"),
+        ("--election=", 2, "cannot be empty"),
+        ("--quorum 2", 2, "--election"),
+    ] {
+        let mut run = command(&["run", "127.0.0.1:0"]);
+        run.args(options.split(' ')).current_dir(&directory);
+        let output = run_to_completion(TIMEOUT, run);
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{options}: {error}");
+        assert!(error.contains(message), "{options}: {error}");
+    }
+}

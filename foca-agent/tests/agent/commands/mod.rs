@@ -1,0 +1,11 @@
+//! The commands other than `run`.
+
+mod control;
+mod demo;
+mod embedded;
+mod lead;
+mod operating;
+mod query;
+mod query_results;
+mod roster;
+mod wait;

@@ -1,0 +1,63 @@
+//! Output of `--help`, `--version` and invalid command lines.
+
+use crate::support::harness::{TIMEOUT, command, run_to_completion};
+
+fn cli(arguments: &[&str], code: i32) -> String {
+    let output = run_to_completion(TIMEOUT, command(arguments));
+    assert_eq!(output.status.code(), Some(code), "{arguments:?}");
+    let (report, silent) = match code {
+        0 => (output.stdout, output.stderr),
+        _ => (output.stderr, output.stdout),
+    };
+    assert!(silent.is_empty(), "{arguments:?}");
+    String::from_utf8(report).expect("UTF-8")
+}
+
+#[test]
+fn help_shows_examples_and_exit_codes() {
+    let help = cli(&["--help"], 0);
+    assert!(
+        help.contains("foca-agent run 127.0.0.1:8001 -a 127.0.0.1:8000"),
+        "{help}"
+    );
+    assert!(help.contains("foca-agent demo"), "{help}");
+    let help = cli(&["run", "--help"], 0);
+    for what in [
+        "--announce",
+        "--identity",
+        "--filename",
+        "Exit codes:",
+        "RUST_LOG",
+    ] {
+        assert!(help.contains(what), "{what} in {help}");
+    }
+    assert!(cli(&["demo", "--help"], 0).contains("--members"));
+}
+
+#[test]
+fn version_matches_the_package() {
+    let version = format!("foca-agent {}\n", env!("CARGO_PKG_VERSION"));
+    assert_eq!(cli(&["--version"], 0), version);
+}
+
+#[test]
+fn invalid_command_line_exits_with_2() {
+    assert!(cli(&[], 2).contains("Usage:"));
+    assert!(cli(&["run", "127.0.0.1:0", "--bind", "127.0.0.2:0"], 2).contains("BIND_ADDR"));
+    assert!(cli(&["run", "127.0.0.1:0", "--profile", "moon"], 2).contains("lan, wan, local"));
+    assert!(cli(&["demo", "--members", "51"], 2).contains("2..=50"));
+}
+
+#[test]
+fn endless_input_is_rejected() {
+    let mut event = command(&["event", "deploy", "-", "--agent", "/nonexistent"]);
+    event.stdin(std::fs::File::open("/dev/zero").expect("a device"));
+    let config = command(&["run", "--check", "--config", "/dev/zero"]);
+    let tags = command(&["run", "127.0.0.1:0", "--check", "--tags", "/dev/zero"]);
+    for (command, code) in [(event, 1), (config, 2), (tags, 9)] {
+        let output = run_to_completion(TIMEOUT, command);
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{error}");
+        assert!(error.contains("more than 64 KiB"), "{error}");
+    }
+}

@@ -1,0 +1,156 @@
+//! The example Kubernetes manifests.
+
+#[cfg(target_os = "linux")]
+mod pods;
+
+use std::process::Command;
+use std::sync::OnceLock;
+
+use serde_json::Value;
+
+use crate::support::harness::{
+    HANG_TIMEOUT, command, directory, has_tool, is_in_namespace, run_to_completion,
+};
+
+const TO_JSON: &str =
+    "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";
+
+/// The Kubernetes namespace that the tests deploy to.
+const NAMESPACE: &str = "infra";
+
+struct Manifest {
+    service: Value,
+    /// The StatefulSet or DaemonSet.
+    workload: Value,
+    budget: Value,
+}
+
+impl Manifest {
+    /// Parses a manifest. Call [`has_pyyaml`] first.
+    fn load(file: &str) -> Self {
+        let path = format!("{}/{file}", env!("CARGO_MANIFEST_DIR"));
+        let mut python = Command::new("python3");
+        python.args(["-c", TO_JSON, &path]);
+        let parsed = run_to_completion(HANG_TIMEOUT, python);
+        let mut objects: Value = serde_json::from_slice(&parsed.stdout).expect("YAML");
+        let mut take = |index| objects.get_mut(index).map_or(Value::Null, Value::take);
+        Self {
+            service: take(0_usize),
+            workload: take(1),
+            budget: take(2),
+        }
+    }
+
+    fn pod(&self) -> &Value {
+        &self.workload["spec"]["template"]["spec"]
+    }
+
+    fn container(&self) -> &Value {
+        &self.pod()["containers"][0]
+    }
+
+    /// Returns the environment variables of the pod `name`.
+    fn environment(&self, name: &str, ip: &str) -> Vec<(&str, String)> {
+        let value = |variable: &Value| match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str()
+        {
+            Some("status.podIP") => ip.to_owned(),
+            Some("metadata.name") => name.to_owned(),
+            Some("spec.nodeName") => format!("{name}-node"),
+            Some("metadata.namespace") => NAMESPACE.to_owned(),
+            _ => text(&variable["value"]).to_owned(),
+        };
+        list(&self.container()["env"])
+            .map(|variable| (text(&variable["name"]), value(variable)))
+            .collect()
+    }
+
+    /// Returns the command line of the pod `name`, with each `$(VARIABLE)` expanded.
+    fn command_line(&self, name: &str, ip: &str) -> Vec<String> {
+        let environment = self.environment(name, ip);
+        let expand = |word: &Value| {
+            let mut word = text(word).to_owned();
+            for (key, value) in &environment {
+                word = word.replace(&format!("$({key})"), value);
+            }
+            word
+        };
+        let container = self.container();
+        list(&container["command"])
+            .chain(list(&container["args"]))
+            .map(expand)
+            .collect()
+    }
+}
+
+/// Returns whether manifests can be parsed. It asks Python only once, because that starts slowly.
+fn has_pyyaml() -> bool {
+    static FOUND: OnceLock<bool> = OnceLock::new();
+    let find = || has_tool("PyYAML", &["python3", "-c", "import yaml"]);
+    // The process that created the namespace has asked.
+    is_in_namespace() || *FOUND.get_or_init(find)
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().expect("a string")
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().expect("a list").iter()
+}
+
+#[test]
+fn manifest_is_valid() {
+    if !has_pyyaml() {
+        return;
+    }
+    let manifest = Manifest::load("kubernetes.yml");
+    check(&manifest);
+    let spec = &manifest.workload["spec"];
+    // Under the default policy, the first pod would wait forever for a second one.
+    assert_eq!(spec["podManagementPolicy"], "Parallel");
+    assert_eq!(manifest.budget["spec"]["maxUnavailable"], 1);
+    assert_eq!(manifest.budget["spec"]["selector"], spec["selector"]);
+    let spread = &manifest.pod()["topologySpreadConstraints"][0];
+    assert_eq!(spread["labelSelector"], spec["selector"]);
+}
+
+#[test]
+fn daemon_set_is_valid() {
+    if has_pyyaml() {
+        let manifest = Manifest::load("kubernetes-daemonset.yml");
+        check(&manifest);
+        let line = manifest.command_line("a", "10.0.0.5");
+        assert!(line.contains(&"--name=a-node".to_owned()), "{line:?}");
+    }
+}
+
+fn check(manifest: &Manifest) {
+    let labels = &manifest.workload["spec"]["template"]["metadata"]["labels"];
+    assert_eq!(manifest.service["spec"]["selector"], *labels);
+    // A namespace with a quota rejects pods without these.
+    let requests = &manifest.container()["resources"]["requests"];
+    assert!(requests["cpu"].is_string() && requests["memory"].is_string());
+    assert_eq!(manifest.service["spec"]["publishNotReadyAddresses"], true);
+    let readiness = &manifest.container()["readinessProbe"]["httpGet"];
+    assert_eq!(readiness["path"], "/readyz?strict");
+    assert_eq!(manifest.pod()["nodeSelector"]["kubernetes.io/os"], "linux");
+    assert_eq!(manifest.pod()["securityContext"]["runAsNonRoot"], true);
+    assert_eq!(
+        manifest.container()["securityContext"]["readOnlyRootFilesystem"],
+        true
+    );
+
+    let service = text(&manifest.service["metadata"]["name"]);
+    let directory = directory(&format!("manifest-{service}"));
+    std::fs::write(directory.join("secret.txt"), "1".repeat(64)).expect("a file");
+    let line = manifest.command_line("foca-0", "10.0.0.5");
+    assert!(line.contains(&format!("--announce={service}")), "{line:?}");
+    let arguments = line[1..]
+        .iter()
+        .map(|word| word.replace("/etc/foca", ".").replace("/run/foca", "."));
+    let mut check = command(&[]);
+    check.args(arguments).arg("--check").current_dir(directory);
+    let output = run_to_completion(HANG_TIMEOUT, check);
+    let report = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{report}");
+}

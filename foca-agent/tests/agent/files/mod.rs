@@ -1,0 +1,6 @@
+//! The files and sockets that an agent creates.
+
+mod member_file;
+#[cfg(target_os = "linux")]
+mod socket_directory;
+mod state_file;

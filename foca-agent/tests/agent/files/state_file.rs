@@ -1,0 +1,120 @@
+//! Durability and ownership of the state file.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::support::client::{TestCluster, cli, cli_output};
+use crate::support::harness::{TIMEOUT, command, directory, run_to_completion};
+
+#[test]
+fn tags_are_acknowledged_only_once_they_are_saved() {
+    let cluster = TestCluster::new("durable");
+    let disk = directory("durable-disk");
+    let path = disk.join("state");
+    let (mut agent, socket) = cluster.start("db1", &["--state", path.to_str().expect("UTF-8")]);
+    let saved = || fs::read_to_string(&path).expect("the state file");
+    for reason in ["bios", "kernel"] {
+        assert_eq!(cli(&socket, &format!("tags drain={reason}")).0, 0);
+        assert!(saved().contains(reason), "{}", saved());
+    }
+
+    fs::rename(&disk, directory("durable-unplugged")).expect("a rename");
+    let (code, error) = cli(&socket, "tags drain=disk");
+    assert!(
+        code == 1 && error.contains("a restart may lose them"),
+        "{error}"
+    );
+    assert_eq!(cli(&socket, "tags"), (0, "drain=disk\n".to_owned()));
+
+    fs::create_dir(&disk).expect("a directory");
+    assert_eq!(cli(&socket, "tags drain=disk").0, 0);
+    agent.kill();
+    assert!(saved().contains(r#""drain":"disk""#), "{}", saved());
+}
+
+#[test]
+fn copied_file_keeps_its_tags_but_not_its_peers() {
+    let cluster = TestCluster::new("copied");
+    let path = directory("copied-state").join("state");
+    let peer = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
+    let state = json!({
+        "members": [peer.local_addr().expect("it is bound")],
+        "tags": {"drain": "kernel"},
+        "owner": {"cluster": "copied", "name": "image"},
+    });
+    fs::write(&path, format!("\u{feff}{state}")).expect("a file");
+    let (agent, socket) = cluster.start("db1", &["--state", path.to_str().expect("UTF-8")]);
+    agent.wait_for_line("its peers are not contacted, and its tags are kept");
+    assert_eq!(cli(&socket, "tags").1, "drain=kernel\n");
+    agent.signal("TERM");
+    assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
+
+    peer.set_nonblocking(true).expect("a socket");
+    assert!(peer.recv(&mut [0; 64]).is_err(), "the peer was contacted");
+    let saved: Value = serde_json::from_slice(&fs::read(&path).expect("the file")).expect("JSON");
+    assert_eq!(saved["owner"], json!({"cluster": "copied", "name": "db1"}));
+    assert_eq!(saved["members"], json!([]));
+}
+
+#[test]
+fn check_reports_what_run_would_and_changes_nothing() {
+    let directory = directory("state-check");
+    let path = directory.join("state");
+    let run = |arguments: &[&str]| {
+        let mut run = command(&["run", "127.0.0.1:0", "--control", "none"]);
+        run.args(arguments).current_dir(&directory);
+        let output = run_to_completion(TIMEOUT, run);
+        (
+            output.status.code(),
+            String::from_utf8(output.stderr).expect("UTF-8"),
+        )
+    };
+    let foreign = r#"{"important":[1]}"#;
+    fs::write(&path, foreign).expect("a file");
+    for [option, file] in [["--state", "state"], ["--state", "no/state"], ["-f", "."]] {
+        let checked = run(&[option, file, "--check"]);
+        assert_eq!(checked.0, Some(7), "{}", checked.1);
+        assert_eq!(run(&[option, file]), checked);
+    }
+    assert_eq!(fs::read_to_string(&path).expect("the file"), foreign);
+
+    fs::write(&path, "{").expect("a file");
+    let (code, log) = run(&["--state", "state", "-f", "members", "--check"]);
+    assert!(
+        code == Some(0) && log.contains("a start copies it"),
+        "{log}"
+    );
+    assert_eq!(fs::read_to_string(&path).expect("the file"), "{");
+    assert_eq!(fs::read_dir(&directory).expect("a directory").count(), 1);
+}
+
+#[test]
+fn active_peer_stays_saved_across_restarts_until_it_is_forgotten() {
+    let cluster = TestCluster::new("expected");
+    let path = directory("expected-state").join("state");
+    let state = ["--state", path.to_str().expect("UTF-8")];
+    let (mut peer, _) = cluster.start("db3", &["--tag", "role=db"]);
+    let seed = ["-a", &peer.addr.to_string()];
+    let run = |extra_args: &[&str], line: &str| {
+        let (agent, socket) = cluster.start("db1", &[&state, extra_args].concat());
+        agent.wait_for_line(socket.to_str().expect("UTF-8"));
+        assert_eq!(cli_output(&socket, line).0, 0, "{line}");
+        agent.signal("TERM");
+        assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
+        serde_json::from_slice::<Value>(&fs::read(&path).expect("the file")).expect("JSON")
+    };
+    let saved = run(&seed, "wait db3 --timeout 20s");
+    let tags = json!({"name": "db3", "role": "db"});
+    assert_eq!(saved["active"][0]["tags"], tags);
+    peer.kill();
+    assert_eq!(run(&[], "info")["active"], saved["active"]);
+    for selector in ["db3", &peer.addr.to_string()] {
+        fs::write(&path, saved.to_string()).expect("a file");
+        let saved = run(&[], &format!("forget {selector}"));
+        assert_eq!(
+            (&saved["active"], &saved["down"]),
+            (&Value::Null, &json!([]))
+        );
+    }
+}

@@ -1,0 +1,4 @@
+//! What an agent reports over HTTP.
+
+mod faults;
+mod http;

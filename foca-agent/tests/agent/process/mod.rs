@@ -1,0 +1,9 @@
+//! Signals, pauses and exhausted resources.
+
+#[cfg(target_os = "linux")]
+mod pause;
+mod shutdown;
+#[cfg(target_os = "linux")]
+mod stalled_log;
+#[cfg(target_os = "linux")]
+mod task_limit;

@@ -1,0 +1,69 @@
+//! Client commands, and agents with control sockets for them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
+
+/// Runs a client command against the socket `agent`. Returns its exit code, stdout and stderr.
+pub(crate) fn cli_output(agent: &Path, line: &str) -> (i32, String, String) {
+    let arguments: Vec<&str> = line.split(' ').collect();
+    let mut client_run = command(&arguments);
+    client_run.env("FOCA_AGENT", agent);
+    let output = run_to_completion(TIMEOUT, client_run);
+    let code = output.status.code().expect("not killed by a signal");
+    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
+    (code, text(output.stdout), text(output.stderr))
+}
+
+/// Runs a client command. Returns its exit code with stdout on success or stderr on failure, and
+/// asserts that the other stream is empty.
+pub(crate) fn cli(agent: &Path, line: &str) -> (i32, String) {
+    let (code, stdout, stderr) = cli_output(agent, line);
+    let (text, other) = match code {
+        0 => (stdout, stderr),
+        _ => (stderr, stdout),
+    };
+    assert!(other.is_empty(), "{line}: {other}");
+    (code, text)
+}
+
+/// A factory for agents of one cluster. Their control sockets are in a temporary directory, because
+/// socket paths must be short.
+pub(crate) struct TestCluster {
+    cluster: &'static str,
+    pub(crate) sockets: PathBuf,
+    pub(crate) directory: PathBuf,
+}
+
+impl TestCluster {
+    pub(crate) fn new(cluster: &'static str) -> Self {
+        let sockets = std::env::temp_dir().join(format!("foca-{cluster}-{}", std::process::id()));
+        fs::create_dir_all(&sockets).expect("a directory");
+        Self {
+            cluster,
+            sockets,
+            directory: directory(cluster),
+        }
+    }
+
+    /// Starts an agent on a free port, and returns it with the path of its control socket.
+    pub(crate) fn start(&self, name: &str, extra_args: &[&str]) -> (Agent, PathBuf) {
+        self.start_at(name, "127.0.0.1:0", extra_args)
+    }
+
+    pub(crate) fn start_at(&self, name: &str, addr: &str, extra_args: &[&str]) -> (Agent, PathBuf) {
+        let mut run = command(&["run", addr, "--name", name]);
+        run.args(["--cluster", self.cluster]).args(extra_args);
+        run.env("RUNTIME_DIRECTORY", &self.sockets);
+        let agent = Agent::spawn(run, self.directory.join(name));
+        let socket = format!("agent-{}.sock", agent.addr.port());
+        (agent, self.sockets.join(socket))
+    }
+}
+
+impl Drop for TestCluster {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.sockets);
+    }
+}

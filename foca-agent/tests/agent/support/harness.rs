@@ -1,0 +1,363 @@
+//! Helpers that spawn agents, capture their output and wait for conditions.
+
+use std::io::{self, BufRead as _, BufReader, Read, Write as _};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::sync::{Arc, Mutex, Once};
+use std::time::{Duration, Instant};
+use std::{env, fs, thread};
+
+use tokio::signal::unix::SignalKind;
+
+/// The default timeout for a condition in a test.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The timeout for work whose duration no test is about, such as starting a program. It only guards
+/// against a hang, so it allows for a very busy machine.
+pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(150);
+
+/// The interval at which conditions are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The environment variable that marks a test process inside its own network namespace.
+pub(crate) const INSIDE: &str = "FOCA_TEST_IS_ISOLATED";
+
+pub(crate) fn is_in_namespace() -> bool {
+    env::var_os(INSIDE).is_some()
+}
+
+/// Returns the directory in which agents create their default control sockets.
+pub(crate) fn runtime_directory() -> PathBuf {
+    Path::new(env!("CARGO_TARGET_TMPDIR")).join("run")
+}
+
+/// Returns a command for the agent binary with a clean environment.
+pub(crate) fn command(arguments: &[&str]) -> Command {
+    let mut command = launcher(env!("CARGO_BIN_EXE_foca-agent"));
+    command.args(arguments);
+    command
+}
+
+/// Returns a command with a clean environment, for a program that starts the agent.
+pub(crate) fn launcher(program: &str) -> Command {
+    reset_sighup_for_children();
+    let mut command = Command::new(program);
+    command
+        .env_remove("RUST_LOG")
+        .env_remove("FOCA_SECRET")
+        .env_remove("FOCA_REQUIRE_SECRET")
+        .env_remove("CREDENTIALS_DIRECTORY")
+        .env_remove("NO_COLOR")
+        .env_remove("NOTIFY_SOCKET")
+        .env_remove("FOCA_AGENT")
+        .env("RUNTIME_DIRECTORY", runtime_directory())
+        .stdin(Stdio::null());
+    command
+}
+
+/// Under `nohup`, agents would inherit the ignored SIGHUP. A handler protects this process just as
+/// well, but `exec` resets it to the default action.
+fn reset_sighup_for_children() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        let probe = Command::new("sh").args(["-c", "kill -s HUP $$"]).status();
+        if probe.expect("a shell").success() {
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_io()
+                .build()
+                .expect("a runtime");
+            let _guard = runtime.enter();
+            // Tokio never removes a handler.
+            drop(tokio::signal::unix::signal(SignalKind::hangup()).expect("a handler"));
+        }
+    });
+}
+
+/// Returns whether the command `probe` succeeds. If not, reports the test as skipped, or panics if
+/// `CI=true`.
+pub(crate) fn has_tool(tool: &str, probe: &[&str]) -> bool {
+    let is_ci = env::var_os("CI").is_some_and(|value| value == "true");
+    check_tool(tool, probe, is_ci)
+}
+
+pub(crate) fn check_tool(tool: &str, probe: &[&str], is_required: bool) -> bool {
+    // `env` turns a missing program into an exit code.
+    let mut command = Command::new("env");
+    command.args(probe);
+    if run_to_completion(HANG_TIMEOUT, command).status.success() {
+        return true;
+    }
+    let thread = thread::current();
+    let test = thread.name().unwrap_or("a test");
+    assert!(!is_required, "{test} needs {tool}");
+    // Written directly, because the macros' output is captured.
+    let _ = writeln!(io::stderr(), "skipped: {test} needs {tool}");
+    false
+}
+
+#[test]
+#[should_panic(expected = "needs a missing tool")]
+fn missing_tool_fails_where_it_is_required() {
+    check_tool("a missing tool", &["/nonexistent/tool"], true);
+}
+
+/// Polls until the closure returns a value. Panics with the description `what` on timeout.
+pub(crate) fn wait_until<T>(
+    timeout: Duration,
+    what: &str,
+    mut poll: impl FnMut() -> Option<T>,
+) -> T {
+    let start = Instant::now();
+    loop {
+        if let Some(found) = poll() {
+            return found;
+        }
+        assert!(
+            start.elapsed() < timeout,
+            "timed out after {timeout:?} waiting for: {what}"
+        );
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Waits for a log line that contains `text`.
+#[cfg(target_os = "linux")]
+pub(crate) fn wait_for_text(log: impl Fn() -> Vec<String>, text: &str) {
+    let is_logged = || log().iter().any(|line| line.contains(text));
+    wait_until(TIMEOUT, text, || is_logged().then_some(()));
+}
+
+/// Runs a command to completion and captures its output. Panics on timeout.
+pub(crate) fn run_to_completion(timeout: Duration, mut command: Command) -> Output {
+    let child = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("the agent starts");
+    let mut running = KillOnDrop(child);
+    let stdout = Lines::new(running.0.stdout.take().expect("piped"));
+    let stderr = Lines::new(running.0.stderr.take().expect("piped"));
+    let what = format!("{command:?} exits");
+    let status = wait_until(timeout, &what, || running.0.try_wait().expect("a child"));
+    Output {
+        status,
+        stdout: stdout.into_text().into_bytes(),
+        stderr: stderr.into_text().into_bytes(),
+    }
+}
+
+/// Sends the signal `name`, such as `TERM`, to a process.
+pub(crate) fn signal(pid: u32, name: &str) {
+    // Use the shell builtin, because a `kill` binary is not installed everywhere.
+    let status = Command::new("sh")
+        .args(["-c", &format!("kill -{name} {pid}")])
+        .status()
+        .expect("a shell");
+    assert!(status.success(), "cannot send SIG{name} to {pid}");
+}
+
+/// Creates an empty scratch directory for one test.
+pub(crate) fn directory(test: &str) -> PathBuf {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
+    let _ = fs::remove_dir_all(&path);
+    fs::create_dir_all(&path).expect("a directory for tests");
+    path
+}
+
+/// The output of a process, collected line by line on a thread. Dropping it fails the test if the
+/// process panicked.
+pub(crate) struct Lines {
+    read: Arc<Mutex<Vec<String>>>,
+    reader: Option<thread::JoinHandle<()>>,
+}
+
+impl Lines {
+    pub(crate) fn new(source: impl Read + Send + 'static) -> Self {
+        let read = Arc::new(Mutex::new(Vec::new()));
+        let lines = Arc::clone(&read);
+        let reader = thread::spawn(move || {
+            for line in BufReader::new(source).lines() {
+                let line = line.expect("UTF-8");
+                lines.lock().expect("no panic").push(line);
+            }
+        });
+        Self {
+            read,
+            reader: Some(reader),
+        }
+    }
+
+    pub(crate) fn snapshot(&self) -> Vec<String> {
+        self.read.lock().expect("no panic").clone()
+    }
+
+    pub(crate) fn into_text(mut self) -> String {
+        let reader = self.reader.take().expect("the reader thread");
+        wait_until(TIMEOUT, "the output is closed", || {
+            reader.is_finished().then_some(())
+        });
+        reader.join().expect("no panic");
+        let lines = self.snapshot();
+        lines.iter().map(|line| format!("{line}\n")).collect()
+    }
+}
+
+impl Drop for Lines {
+    fn drop(&mut self) {
+        let lines = self.snapshot().join("\n");
+        // Print the output to help diagnose the failure.
+        if thread::panicking() {
+            return eprintln!("{lines}");
+        }
+        assert!(!lines.contains("panicked at"), "{lines}");
+    }
+}
+
+/// A child process that is killed on drop.
+pub(crate) struct KillOnDrop(pub(crate) Child);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl KillOnDrop {
+    /// Waits for the process to exit.
+    pub(crate) fn wait(&mut self) -> ExitStatus {
+        wait_until(TIMEOUT, "the process exits", || {
+            self.0.try_wait().expect("a child")
+        })
+    }
+}
+
+/// Returns the agent's address if this log line announces it.
+pub(crate) fn bound_addr(line: &str) -> Option<SocketAddr> {
+    let (_, rest) = line.split_once("listening on ")?;
+    rest.split_once(',')?.0.parse().ok()
+}
+
+/// A running `foca-agent run` process, with its log and member file.
+pub(crate) struct Agent {
+    child: KillOnDrop,
+    log: Lines,
+    file: PathBuf,
+    /// The bound UDP address.
+    pub(crate) addr: SocketAddr,
+}
+
+impl Agent {
+    /// Starts an agent whose member file is `name` in `directory`.
+    ///
+    /// It uses the default profile, because `--profile local` causes false failure detections on a
+    /// loaded machine.
+    pub(crate) fn start(
+        directory: &Path,
+        name: &str,
+        bind_addr: &str,
+        extra_args: &[&str],
+    ) -> Self {
+        let is_private = |addr: SocketAddr| addr.ip().is_loopback() && addr.port() != 7946;
+        assert!(
+            is_in_namespace() || bind_addr.parse().is_ok_and(is_private),
+            "{bind_addr} needs a network namespace"
+        );
+        let mut command = command(&["run", bind_addr]);
+        command.args(extra_args);
+        Self::spawn(command, directory.join(name))
+    }
+
+    /// Spawns `command` with `file` as its member file, and waits until it is listening.
+    pub(crate) fn spawn(mut command: Command, file: PathBuf) -> Self {
+        let child = command
+            .arg("-f")
+            .arg(&file)
+            .stderr(Stdio::piped())
+            .stdout(Stdio::null())
+            .spawn()
+            .expect("the agent starts");
+        let mut child = KillOnDrop(child);
+        let log = Lines::new(child.0.stderr.take().expect("piped"));
+        let addr = wait_until(HANG_TIMEOUT, "the agent logs its address", || {
+            log.snapshot().iter().find_map(|line| bound_addr(line))
+        });
+        Self {
+            child,
+            log,
+            file,
+            addr,
+        }
+    }
+
+    pub(crate) fn log(&self) -> Vec<String> {
+        self.log.snapshot()
+    }
+
+    /// Waits for a log line that ends with `suffix`.
+    pub(crate) fn wait_for_line(&self, suffix: &str) {
+        let what = format!("{} logs {suffix:?}", self.addr);
+        wait_until(TIMEOUT, &what, || self.has_line(suffix).then_some(()));
+    }
+
+    /// Returns whether a log line ends with `suffix`.
+    pub(crate) fn has_line(&self, suffix: &str) -> bool {
+        self.log().iter().any(|line| line.ends_with(suffix))
+    }
+
+    pub(crate) fn file(&self) -> String {
+        fs::read_to_string(&self.file).expect("the member file is always there")
+    }
+
+    /// Waits until the member file lists exactly these members.
+    pub(crate) fn wait_for_file(&self, members: &[SocketAddr]) {
+        let mut members = members.to_vec();
+        members.sort();
+        let expected: String = members.iter().map(|addr| format!("{addr}\n")).collect();
+        let what = format!("the file of {} becomes {expected:?}", self.addr);
+        wait_until(TIMEOUT, &what, || (self.file() == expected).then_some(()));
+    }
+
+    #[cfg(target_os = "linux")]
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.0.id()
+    }
+
+    pub(crate) fn signal(&self, name: &str) {
+        signal(self.child.0.id(), name);
+    }
+
+    /// Returns the number of threads in the process.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn threads(&self) -> usize {
+        let tasks = fs::read_dir(format!("/proc/{}/task", self.child.0.id()));
+        tasks.expect("it runs").count()
+    }
+
+    /// Kills the agent with SIGKILL and reaps it.
+    pub(crate) fn kill(&mut self) {
+        self.child.0.kill().expect("it runs");
+        self.child.0.wait().expect("it was killed");
+    }
+
+    pub(crate) fn is_running(&mut self) -> bool {
+        self.child.0.try_wait().expect("a child").is_none()
+    }
+
+    /// Waits for the agent to exit, and returns its exit code and log.
+    pub(crate) fn wait_for_exit(mut self, timeout: Duration) -> (Option<i32>, String) {
+        let what = format!("{} exits", self.addr);
+        let status = wait_until(timeout, &what, || self.child.0.try_wait().expect("a child"));
+        (status.code(), self.log.into_text())
+    }
+}
+
+#[test]
+fn warning_does_not_announce_the_address() {
+    let lines = [
+        "WARN no control socket: another process is listening on it; set a socket path",
+        "INFO listening on 127.0.0.2:8000, member of the unnamed cluster",
+    ];
+    assert_eq!(lines.map(bound_addr), [None, "127.0.0.2:8000".parse().ok()]);
+}

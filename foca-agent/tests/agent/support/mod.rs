@@ -1,0 +1,7 @@
+//! The helpers that the tests share.
+
+pub(crate) mod client;
+pub(crate) mod harness;
+pub(crate) mod http;
+#[cfg(target_os = "linux")]
+pub(crate) mod namespace;

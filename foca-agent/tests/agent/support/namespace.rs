@@ -1,0 +1,123 @@
+//! Linux namespaces for tests that change DNS, routes or mounts, so that the host is unaffected.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use crate::support::harness::{
+    HANG_TIMEOUT, INSIDE, TIMEOUT, check_tool, command, is_in_namespace, run_to_completion,
+    runtime_directory,
+};
+
+/// Timeout of a whole test inside a namespace.
+const TEST_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The PID namespace ensures that no agent outlives a test that is killed at its deadline.
+const UNSHARE: [&str; 7] = [
+    "unshare",
+    "--net",
+    "--mount",
+    "--pid",
+    "--fork",
+    "--kill-child",
+    "--mount-proc",
+];
+
+/// The environment variable that makes missing namespace support a failure instead of a skip.
+const REQUIRED: &str = "FOCA_TEST_NAMESPACES";
+
+/// Re-runs the current test in new network, mount and PID namespaces, with loopback up and its own
+/// directory for control sockets.
+///
+/// Returns `true` in the inner process, which must run the test body. The outer process gets
+/// `false` once the inner one has passed, or if the test is skipped.
+pub(crate) fn is_isolated() -> bool {
+    if is_in_namespace() {
+        run("ip link set lo up");
+        // Sockets are named after ports, which tests in other namespaces use at the same time.
+        let sockets = runtime_directory();
+        run(&format!(
+            "mkdir -p '{0}' && mount -t tmpfs none '{0}'",
+            sockets.display()
+        ));
+        return true;
+    }
+
+    let test = env::current_exe().expect("the path of the tests");
+    let probe = [&UNSHARE[..], &["ip", "link", "set", "lo", "up"]].concat();
+    if !check_tool(
+        "root, `unshare` and `ip`",
+        &probe,
+        env::var_os(REQUIRED).is_some(),
+    ) {
+        return false;
+    }
+
+    // The test runner names each thread after its test.
+    let thread = thread::current();
+    let name = thread.name().expect("the name of the test");
+    let mut unshare = Command::new(UNSHARE[0]);
+    unshare
+        .args(&UNSHARE[1..])
+        .arg(test)
+        .args(["--exact", name, "--nocapture"])
+        .env(INSIDE, "1");
+    let output = run_to_completion(TEST_TIMEOUT, unshare);
+
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
+    assert!(output.status.success(), "{stdout}\n{stderr}");
+    assert!(
+        stdout.contains("1 passed"),
+        "no test named {name}: {stdout}"
+    );
+    false
+}
+
+/// Runs a shell command and asserts that it succeeds.
+pub(crate) fn run(line: &str) {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", line]);
+    let output = run_to_completion(HANG_TIMEOUT, shell);
+    assert!(output.status.success(), "{line}: {output:?}");
+}
+
+/// Bind-mounts `file` over `target` in this test's mount namespace.
+pub(crate) fn bind_mount(file: &Path, target: &str) {
+    run(&format!("mount --bind '{}' {target}", file.display()));
+}
+
+/// Returns `foca-agent run` with the arguments in `line`, and without a control socket.
+pub(crate) fn agent(line: &str) -> Command {
+    assert!(is_in_namespace(), "default addresses need a namespace");
+    let mut command = command(&["run", "--control", "none"]);
+    command.args(line.split_whitespace());
+    command
+}
+
+/// Replaces a file in `/etc` for this namespace, and returns the path for changing it.
+pub(crate) fn replace_etc(directory: &Path, name: &str, text: &str) -> PathBuf {
+    let path = directory.join(name);
+    fs::write(&path, text).expect("a file");
+    bind_mount(&path, &format!("/etc/{name}"));
+    path
+}
+
+/// Returns the exit code and the output of an agent that exits by itself.
+pub(crate) fn outcome(line: &str) -> (Option<i32>, String) {
+    let output = run_to_completion(TIMEOUT, agent(line));
+    let text = String::from_utf8([output.stdout, output.stderr].concat());
+    (output.status.code(), text.expect("UTF-8"))
+}
+
+#[test]
+fn namespaces_do_not_share_control_sockets() {
+    let marker = runtime_directory().join("outside");
+    if !is_in_namespace() {
+        fs::create_dir_all(&marker).expect("a directory");
+    }
+    if is_isolated() {
+        assert!(!marker.exists());
+    }
+}

@@ -1,0 +1,6 @@
+//! Leader election.
+
+mod faults;
+mod leading;
+mod progress;
+mod several;

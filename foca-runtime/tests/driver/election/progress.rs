@@ -1,0 +1,330 @@
+//! Leader election while a fault or a load lasts.
+
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use foca_runtime::metadata::MetaSettings;
+use foca_runtime::testing::Heard;
+use foca_runtime::{Config, Election, NodeId, PostcardCodec};
+
+use crate::support::log::Log;
+use crate::support::sim::{Member, Net};
+
+const SECOND: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_millis(100);
+
+/// The generation of the first member.
+const EPOCH: u64 = 1_800_000_000_000;
+
+/// Candidates with a majority quorum. Member 0 is the most senior.
+struct Cluster {
+    net: Net,
+    members: Vec<Member>,
+    elections: Vec<Election<NodeId, PostcardCodec, Heard>>,
+    quorum: usize,
+    /// Varies the order of probes.
+    seed: u64,
+    settings: MetaSettings,
+}
+
+impl Cluster {
+    fn start(count: u16, seed: u64) -> Self {
+        Self::with_settings(count, seed, MetaSettings::default())
+    }
+
+    fn with_settings(count: u16, seed: u64, settings: MetaSettings) -> Self {
+        let mut cluster = Self {
+            net: Net::new(),
+            members: Vec::new(),
+            elections: Vec::new(),
+            quorum: usize::from(count) / 2 + 1,
+            seed,
+            settings,
+        };
+        for n in 0..count {
+            cluster.add(n, EPOCH + u64::from(n) * 200);
+        }
+        cluster.run(6 * SECOND);
+        assert_eq!(cluster.leaders(), [0]);
+        cluster
+    }
+
+    fn add(&mut self, n: u16, generation: u64) {
+        let member = self.net.start(n, generation, |node| {
+            node.config(Config::lan())
+                .seeds([0, 1].map(Net::addr))
+                .random_seed(self.seed * 100 + u64::from(n))
+                .meta_settings(self.settings.clone())
+                .tags([("role", "worker")])
+        });
+        let election = member.handle.election(|peer| peer.tag("role") == "worker");
+        self.elections.push(election.quorum(self.quorum));
+        self.members.push(member);
+    }
+
+    fn run(&mut self, time: Duration) {
+        self.net
+            .run(&mut self.members.iter_mut().collect::<Vec<_>>(), time);
+    }
+
+    /// Makes probes and pings take longer than the handover delay.
+    fn use_wan(&mut self) {
+        for member in &self.members {
+            member.handle.set_config(Config::wan()).expect("allowed");
+        }
+        self.run(10 * SECOND);
+    }
+
+    fn set_tags(&self, n: usize, role: &str, load: &str) {
+        let tags = [("role", role), ("load", load)];
+        self.members[n].handle.set_tags(tags).expect("valid tags");
+    }
+
+    fn leaders(&self) -> Vec<usize> {
+        let leads = |n: &usize| self.elections[*n].leadership().is_some();
+        (0..self.elections.len()).filter(leads).collect()
+    }
+
+    /// Runs for `time`, and checks that `leader` leads throughout.
+    fn keeps_leading(&mut self, leader: usize, time: Duration) {
+        let started = self.net.now();
+        while self.net.now() < started + time {
+            self.run(TICK);
+            assert!(
+                self.leaders().contains(&leader),
+                "seed {}: interrupted after {:?}",
+                self.seed,
+                self.net.now().duration_since(started)
+            );
+        }
+    }
+}
+
+/// Rule: LEAD-6
+#[test]
+fn first_candidate_without_its_quorum_steps_down_while_its_application_sleeps() {
+    for seed in 0..6 {
+        let mut cluster = Cluster::start(5, seed);
+        cluster.net.cut(&[0], &[2, 3, 4]);
+        cluster.run(10 * SECOND);
+        assert!(cluster.elections[1].leadership().is_some(), "seed {seed}");
+        cluster.keeps_leading(1, 5 * SECOND);
+        assert_eq!(cluster.leaders(), [1]);
+    }
+}
+
+/// Rule: LEAD-9
+#[test]
+fn first_candidate_with_only_one_way_links_steps_down_once() {
+    let mut cluster = Cluster::start(5, 0);
+    // Too large to be pushed, and no peer can pull it.
+    cluster.set_tags(0, "worker", &"x".repeat(2_000));
+    cluster.run(SECOND);
+    cluster.net.cut_one_way(&[0], &[1, 2, 3]);
+    cluster.net.cut_one_way(&[4], &[0]);
+    cluster.run(25 * SECOND);
+    let identity = cluster.members[0].handle.identity();
+    cluster.keeps_leading(1, 30 * SECOND);
+    assert_eq!(cluster.members[0].handle.identity(), identity);
+}
+
+#[test]
+fn lack_of_candidates_is_logged_once_a_minute() {
+    for (role, quorum, warning) in [
+        ("wroker", 0, "candidates=0 quorum=1"),
+        ("worker", 4, "candidates=3 quorum=4"),
+    ] {
+        let log = Log::begin();
+        let mut cluster = Cluster::start(3, 0);
+        assert!(!log.text().contains("election"), "{}", log.text());
+        let node = &cluster.members[1].handle;
+        let election = node.election(move |peer| peer.tag("role") == role);
+        let election = election.quorum(quorum);
+        for _ in 0..90 {
+            assert!(election.leader().is_none());
+            cluster.run(SECOND);
+        }
+        assert_eq!(log.text().matches(warning).count(), 2, "{}", log.text());
+    }
+}
+
+#[test]
+fn first_candidate_that_has_not_joined_the_election_is_logged() {
+    let mut cluster = Cluster::start(3, 0);
+    let log = Log::begin();
+    let absent = cluster.net.start(3, EPOCH - 1, |node| {
+        node.config(Config::lan())
+            .seeds([Net::addr(0)])
+            .tags([("role", "worker")])
+    });
+    cluster.members.push(absent);
+    cluster.run(6 * SECOND);
+    assert_eq!(cluster.leaders(), [0; 0]);
+    let text = log.text();
+    let warning = text.lines().find(|line| line.contains("has not joined"));
+    let leader = format!("leader={}", Net::addr(3));
+    assert!(warning.is_some_and(|line| line.contains(&leader)), "{text}");
+}
+
+#[test]
+fn isolated_candidate_keeps_its_identity() {
+    let mut cluster = Cluster::start(5, 0);
+    cluster
+        .members
+        .iter()
+        .for_each(|member| member.tolerate(60));
+    cluster.net.cut(&[0], &[1, 2, 3, 4]);
+    cluster.run(30 * SECOND);
+    cluster.net.heal();
+    cluster.run(10 * SECOND);
+    assert_eq!(cluster.members[0].handle.identity().generation(), EPOCH);
+}
+
+#[test]
+fn successor_in_a_minority_waits_for_its_pings() {
+    let mut cluster = Cluster::start(5, 0);
+    cluster.use_wan();
+    cluster.net.cut(&[0, 1], &[2, 3, 4]);
+    cluster.elections[0].step_down();
+    for _ in 0..20 {
+        cluster.run(SECOND / 2);
+        assert!(!cluster.leaders().contains(&1));
+    }
+}
+
+/// Rule: LEAD-8
+#[test]
+fn returned_peer_counts_after_two_probe_periods() {
+    let mut cluster = Cluster::start(2, 0);
+    cluster.use_wan();
+    cluster.net.cut(&[0], &[1]);
+    cluster.run(200 * SECOND);
+    cluster.net.heal();
+    let is_alone = |member: &Member| member.handle.members_count() == 0;
+    assert!(cluster.members.iter().all(is_alone));
+    for _ in 0..120 {
+        if cluster.members.iter().all(is_alone) {
+            cluster.run(SECOND);
+        }
+    }
+    cluster.run(8 * SECOND);
+    assert!(cluster.leaders().is_empty());
+    cluster.run(15 * SECOND);
+    assert_eq!(cluster.leaders().len(), 1);
+}
+
+#[test]
+fn leadership_passes_over_every_candidate_without_a_quorum() {
+    let mut cluster = Cluster::start(7, 0);
+    cluster.net.cut(&[0, 1], &[3, 4, 5, 6]);
+    for _ in 0..25 {
+        cluster.run(SECOND);
+        assert!(cluster.leaders().len() <= 1);
+    }
+    assert_eq!(cluster.leaders(), [2]);
+}
+
+#[test]
+fn leader_keeps_leading_when_the_host_of_a_follower_fails() {
+    for seed in 0..6 {
+        let mut cluster = Cluster::start(3, seed);
+        cluster.net.cut(&[2], &[0, 1]);
+        cluster.keeps_leading(0, 12 * SECOND);
+    }
+}
+
+#[test]
+fn leader_keeps_leading_when_a_minority_returns() {
+    for seconds in [5, 7, 9, 12, 30] {
+        let mut cluster = Cluster::start(5, seconds);
+        cluster.net.cut(&[1, 2], &[0, 3, 4]);
+        cluster.keeps_leading(0, Duration::from_secs(seconds));
+        cluster.net.heal();
+        cluster.keeps_leading(0, 15 * SECOND);
+        assert_eq!(cluster.leaders(), [0]);
+    }
+}
+
+#[test]
+fn leader_keeps_leading_when_a_member_with_a_slow_clock_starts() {
+    let mut cluster = Cluster::start(3, 0);
+    cluster.members[2].driver = None;
+    cluster.add(3, EPOCH - 3_600_000);
+    cluster.keeps_leading(0, 10 * SECOND);
+    assert_eq!(cluster.leaders(), [0]);
+}
+
+#[test]
+fn leader_keeps_leading_while_it_changes_its_tags_on_every_request() {
+    let mut unlimited = MetaSettings::default();
+    unlimited.spread_bytes_per_second = NonZeroU32::MAX;
+    for settings in [MetaSettings::default(), unlimited] {
+        let mut cluster = Cluster::with_settings(3, 0, settings);
+        for call in 0..1_500 {
+            cluster.set_tags(0, "worker", &call.to_string());
+            cluster.run(SECOND / 800);
+        }
+        assert_eq!(cluster.leaders(), [0]);
+    }
+}
+
+/// Rule: LEAD-2
+#[test]
+fn candidacy_counts_only_once_it_is_published() {
+    let mut settings = MetaSettings::default();
+    settings.spread_bytes_per_second = NonZeroU32::new(1_000).unwrap();
+    let mut cluster = Cluster::with_settings(3, 0, settings);
+    cluster.run(10 * SECOND);
+    // This uses up the rate limit for ten seconds.
+    cluster.set_tags(0, "drained", &"x".repeat(10_000));
+    cluster.run(3 * SECOND);
+    assert_eq!(cluster.leaders(), [1]);
+    cluster.set_tags(0, "worker", "");
+    for _ in 0..150 {
+        cluster.run(TICK);
+        assert!(cluster.leaders().len() <= 1);
+    }
+    assert_eq!(cluster.leaders(), [0]);
+}
+
+#[test]
+fn step_down_does_not_wait_for_the_rate_limit() {
+    let mut settings = MetaSettings::default();
+    settings.spread_bytes_per_second = NonZeroU32::new(1_000).unwrap();
+    let mut cluster = Cluster::with_settings(3, 0, settings);
+    cluster.run(10 * SECOND);
+    cluster.set_tags(0, "worker", &"x".repeat(10_000));
+    cluster.elections[0].step_down();
+    cluster.run(3 * SECOND);
+    assert_eq!(cluster.leaders(), [1]);
+}
+
+/// Rule: LEAD-10
+#[test]
+fn drain_does_not_wait_for_the_rate_limit() {
+    let mut settings = MetaSettings::default();
+    settings.spread_bytes_per_second = NonZeroU32::new(1_000).unwrap();
+    let mut cluster = Cluster::with_settings(3, 0, settings);
+    cluster.run(10 * SECOND);
+    cluster.set_tags(0, "worker", &"x".repeat(10_000));
+    cluster.set_tags(0, "drained", &"x".repeat(10_000));
+    assert_eq!(cluster.leaders(), [0; 0]);
+    cluster.run(SECOND * 5 / 2);
+    assert_eq!(cluster.leaders(), [1]);
+}
+
+#[test]
+fn undrain_waits_whenever_it_follows_a_large_drain() {
+    let mut cluster = Cluster::start(3, 0);
+    cluster.run(10 * SECOND);
+    let senior = cluster.members[0].handle.clone();
+    let tags = [("role", "drained"), ("shards", &"x".repeat(30_000))];
+    senior.set_tags(tags).unwrap();
+    // The delay for that change starts after three seconds.
+    cluster.run(3 * SECOND + TICK / 10);
+    assert_eq!(cluster.leaders(), [1]);
+    // Brings the node's clock up to date.
+    cluster.run(Duration::ZERO);
+    senior.set_tag("role", "worker").unwrap();
+    assert_eq!(cluster.leaders(), [1]);
+}

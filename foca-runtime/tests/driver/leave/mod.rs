@@ -1,0 +1,6 @@
+//! Leaving a cluster, and stopping the driver.
+
+mod completion;
+mod flush;
+mod shutdown;
+mod termination;

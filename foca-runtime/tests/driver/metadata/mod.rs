@@ -1,0 +1,7 @@
+//! Metadata, user events and queries.
+
+mod api;
+mod devices;
+mod event_load;
+mod nearest;
+mod queries;

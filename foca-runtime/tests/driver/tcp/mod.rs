@@ -1,0 +1,4 @@
+//! The TCP transport.
+
+mod lost_flows;
+mod streams;
