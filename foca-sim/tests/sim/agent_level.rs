@@ -16,7 +16,7 @@ fn drivers(scenario: &Scenario, seed: u64) -> Outcome {
     run(scenario, System::Drivers, seed, &mut |_| {}).expect("a run")
 }
 
-/// Twenty real agents send 184 B/s. `ci/check-fidelity` measures that anew.
+/// Twenty real agents send 184 B/s. `.ci/run fidelity` measures that anew.
 #[test]
 fn idle_payload_is_that_of_real_agents() {
     let outcome = agents(&scenario("nodes = 20"), 1);

@@ -1,160 +1,30 @@
-#!/usr/bin/env python3
 """Rehearses `ci/release/publish.py` against a mock of crates.io and PyPI.
 
-One test publishes a copy of the repository, and the others three empty crates. They run side by
-side in a new network namespace, so that nothing can reach a real registry. Needs `unshare`, `ip`
-and git.
+One test publishes a copy of the repository, and the others three empty crates. Each has its own
+network namespace, so that nothing can reach a real registry.
 """
 
-import hashlib
-import io
 import json
 import math
 import os
 import re
 import shutil
 import subprocess
-import sys
 import tarfile
-import tempfile
 import threading
-import time
-import traceback
 import zipfile
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from email.utils import formatdate
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from typing import Any
 
-ROOT = Path(__file__).resolve().parent.parent
+import pytest
+from support.environment import ROOT, TARGET, require
+from support.registry import BURST, Json, Registry, index_entry
+
+pytestmark = pytest.mark.needs("git")
+
 REPOSITORY = "https://example.test/foca"
 VERSION = "1.2.3"
 PARTS = ["part-a", "part-b", "part-c"]
-# As on crates.io, each crate after the first five has to wait, but only for seconds.
-BURST, PERIOD = 5, 3
 TIMEOUT = 600
-
-Json = dict[str, Any]
-
-
-class Registry(HTTPServer):
-    """A sparse Cargo registry and a Python index."""
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        self.index: list[Json] = []
-        self.crates: list[str] = []
-        # The commits that the uploaded crates were packaged from.
-        self.commits: set[str] = set()
-        self.burst = BURST
-        self.on_rate_limit: Callable[[], object] = lambda: None
-        # The index lists each of these crates only this many seconds after its upload.
-        self.lag: dict[str, float] = {}
-        self.hidden_until: dict[str, float] = {}
-        self.python_files: dict[str, str] = {}
-        # Each upload of one of these crates or files fails once.
-        self.outages: set[str] = set()
-        self.next_upload = 0.0
-        self.rate_limited: list[str] = []
-
-    def is_down_for(self, name: str) -> bool:
-        is_down = name in self.outages
-        self.outages.discard(name)
-        return is_down
-
-    def upload_crate(self, crate: Json, archive: bytes) -> tuple[int, str]:
-        """Returns the status code, and the error if it is not 200."""
-        name = crate["name"]
-        if self.is_down_for(name):
-            return 503, "outage"
-        if name in self.crates:
-            # The index catches up.
-            self.hidden_until[name] = 0
-            return 400, f"crate version `{crate['vers']}` is already uploaded"
-        known = {entry["name"] for entry in self.index}
-        if unknown := [dep["name"] for dep in crate["deps"] if dep["name"] not in known]:
-            return 400, f"no known crate named `{unknown[0]}`"
-        if len(self.crates) >= self.burst and name not in self.rate_limited:
-            self.on_rate_limit()
-            self.next_upload = time.time() + PERIOD
-        if time.time() < self.next_upload:
-            self.rate_limited.append(name)
-            date = formatdate(self.next_upload, usegmt=True)
-            return 429, f"Too many new crates. Please try again after {date} or ask for more."
-        self.crates.append(name)
-        self.hidden_until[name] = time.time() + self.lag.get(name, 0)
-        with tarfile.open(fileobj=io.BytesIO(archive)) as files:
-            info = files.extractfile(f"{name}-{crate['vers']}/.cargo_vcs_info.json")
-            self.commits.add(json.load(info)["git"]["sha1"])
-        deps = [
-            dep | {"req": dep["version_req"], "rename": dep.get("explicit_name_in_toml")}
-            for dep in crate["deps"]
-        ]
-        checksum = hashlib.sha256(archive).hexdigest()
-        self.index.append(index_entry(name, crate["vers"], deps, crate["features"], checksum))
-        return 200, ""
-
-
-class Handler(BaseHTTPRequestHandler):
-    server: Registry
-
-    def respond(self, status: int, text: str, content_type: str = "application/json") -> None:
-        self.send_response(status)
-        self.send_header("Content-Type", content_type)
-        self.send_header("Content-Length", str(len(text.encode())))
-        self.end_headers()
-        self.wfile.write(text.encode())
-
-    def body(self) -> bytes:
-        return self.rfile.read(int(self.headers["Content-Length"]))
-
-    def do_GET(self) -> None:
-        if self.path == "/index/config.json":
-            url = self.server.url
-            self.respond(200, json.dumps({"dl": f"{url}/crates", "api": url}))
-        elif self.path.startswith("/index/"):
-            name = self.path.rpartition("/")[2]
-            if len(name) > 3 and self.path != f"/index/{name[:2]}/{name[2:4]}/{name}":
-                return self.respond(400, "not the path of this crate")
-            lines = [json.dumps(entry) for entry in self.server.index if entry["name"] == name]
-            is_listed = lines and time.time() >= self.server.hidden_until.get(name, 0)
-            self.respond(200 if is_listed else 404, "\n".join(lines))
-        else:
-            files = self.server.python_files.items()
-            links = [f'<a href="/{name}#sha256={digest}">{name}</a>' for name, digest in files]
-            self.respond(200 if links else 404, "\n".join(links), "text/html")
-
-    def do_PUT(self) -> None:
-        body = self.body()
-        end = 4 + int.from_bytes(body[:4], "little")
-        status, error = self.server.upload_crate(json.loads(body[4:end]), body[end + 4 :])
-        self.respond(status, json.dumps({"errors": [{"detail": error}]} if error else {}))
-
-    def do_POST(self) -> None:
-        form = self.body().decode("latin-1")
-        [name] = re.findall(r'filename="([^"]+)"', form)
-        [digest] = re.findall(r'name="sha256_digest"\s+(\w+)', form)
-        if self.server.is_down_for(name) or name in self.server.python_files:
-            self.respond(400, "rejected", "text/plain")
-        else:
-            self.server.python_files[name] = digest
-            self.respond(200, "", "text/plain")
-
-    def log_message(self, *_: object) -> None:
-        pass
-
-
-def index_entry(name: str, version: str, deps: list[Json], features: Json, checksum: str) -> Json:
-    entries = [
-        {key: dep[key] for key in ["req", "features", "optional", "target", "kind"]}
-        | {"name": dep["rename"] or dep["name"], "package": dep["name"]}
-        | {"default_features": dep.get("default_features", dep.get("uses_default_features"))}
-        for dep in deps
-    ]
-    return {"name": name, "vers": version, "deps": entries, "features": features, "cksum": checksum}
 
 
 def third_party_index(metadata: Json) -> list[Json]:
@@ -172,9 +42,8 @@ def third_party_index(metadata: Json) -> list[Json]:
 class Release:
     """A repository to publish, its Python files, and the registry."""
 
-    def __init__(self, work: Path, metadata: Json) -> None:
+    def __init__(self, work: Path) -> None:
         self.work = work
-        self.metadata = metadata
         self.root = work / "repository"
         self.version = VERSION
         self.token: str | None = "pypi-token"
@@ -256,7 +125,6 @@ class Release:
             "UV_CACHE_DIR": str(self.work / "uv"),
             "UV_PUBLISH_URL": f"{url}/upload/",
             "UV_PUBLISH_CHECK_URL": f"{url}/simple/",
-            "no_proxy": "127.0.0.1",
         }
         if self.token:
             environment["UV_PUBLISH_TOKEN"] = self.token
@@ -276,6 +144,18 @@ class Release:
         assert (self.registry.crates, self.registry.python_files) == before, self.registry.crates
 
 
+@pytest.fixture
+def release(network, tmp_path, monkeypatch):
+    # The copies of the repository find uv in the same target directory.
+    monkeypatch.setenv("CARGO_TARGET_DIR", str(TARGET))
+    find_uv = subprocess.run([ROOT / "ci/tools/find-tool", "uv"])
+    require("uv, which `.ci/run publish` installs", find_uv.returncode == 0)
+    release = Release(tmp_path)
+    yield release
+    release.registry.shutdown()
+    release.registry.server_close()
+
+
 def test_lagging_index_is_awaited(release: Release) -> None:
     release.prepare_empty_crates()
     # Longer than Cargo waits.
@@ -286,8 +166,10 @@ def test_lagging_index_is_awaited(release: Release) -> None:
 
 def test_repository_is_published_through_outages_and_rate_limits(release: Release) -> None:
     registry = release.registry
-    registry.index = third_party_index(release.metadata)
-    packages = release.metadata["packages"]
+    describe = ["cargo", "metadata", "--format-version=1", "--locked", "--all-features"]
+    metadata = json.loads(subprocess.check_output(describe, cwd=ROOT))
+    registry.index = third_party_index(metadata)
+    packages = metadata["packages"]
     [release.version] = [item["version"] for item in packages if item["name"] == "foca-core"]
     command = ["git", "-c", "safe.directory=*", "ls-files", "-co", "--exclude-standard"]
     release.copy(*subprocess.check_output(command, cwd=ROOT, text=True).splitlines())
@@ -420,34 +302,3 @@ def test_mixed_versions_are_refused(release: Release) -> None:
     release.tag()
     release.write_python_files()
     release.assert_refused(f"{PARTS[-1]} has version 1.2.4")
-
-
-def run_tests(work: Path, metadata: Json) -> bool:
-    """Returns whether all tests have passed."""
-    tests = {name: test for name, test in globals().items() if name.startswith("test_")}
-    with ThreadPoolExecutor(4) as pool:
-        runs = {name: pool.submit(tests[name], Release(work / name, metadata)) for name in tests}
-    for name, run in runs.items():
-        if error := run.exception():
-            traceback.print_exception(error, file=sys.stdout)
-        print(f"{'FAILED' if error else 'ok'}: {name}")
-    return not any(run.exception() for run in runs.values())
-
-
-def main() -> None:
-    if sys.argv[1:] == ["--isolated"]:
-        subprocess.check_call(["ip", "link", "set", "lo", "up"])
-        with tempfile.TemporaryDirectory() as work:
-            sys.exit(0 if run_tests(Path(work), json.load(sys.stdin)) else 1)
-    # These two need the network. The copies find uv in the same target directory.
-    os.environ.setdefault("CARGO_TARGET_DIR", str(ROOT / "target"))
-    subprocess.check_output([ROOT / "ci/tools/find-tool", "uv"], env=os.environ | {"CI": "true"})
-    describe = ["cargo", "metadata", "--format-version=1", "--locked", "--all-features"]
-    metadata = subprocess.check_output(describe, cwd=ROOT)
-    unshare = ["unshare", "--net"] + (["--map-root-user"] if os.geteuid() != 0 else [])
-    command = [*unshare, sys.executable, __file__, "--isolated"]
-    sys.exit(subprocess.run(command, input=metadata).returncode)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,28 +1,25 @@
-#!/usr/bin/env -S python3 -B
-"""Compares the simulator's agent level with 20 real agents, in a network namespace.
+"""Compares the simulator's agent level with 20 real agents, in about four minutes.
 
 Fails if their idle payloads differ by more than 15 %. Also prints the median times for a crash, a
 silent host and a healed partition, which never fail it, because they depend on the machine's load.
-FOCA_AGENT_PROGRAM is the agent and FOCA_SIM the simulator. Needs `ip` and `nft`, and takes about
-four minutes.
+`.ci/run fidelity` builds the simulator, and shows those times.
 """
 
 import json
 import math
-import os
 import random
 import statistics
 import subprocess
-import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from datetime import datetime
-from pathlib import Path
 from typing import Any
 
-AGENT = os.path.abspath(os.environ["FOCA_AGENT_PROGRAM"])
-SIMULATOR = os.path.abspath(os.environ["FOCA_SIM"])
+import pytest
+from support.agents import start_agent
+from support.environment import AGENT, SIMULATOR
+from support.processes import Process, Processes
+
 MEMBERS = 20
 SEEDS = 3
 TAGS = ("role=web", "zone=eu-west-1a", "version=1.2.3")
@@ -62,7 +59,6 @@ def payload_sent() -> int:
 
 
 def set_up_network() -> None:
-    subprocess.check_call(["ip", "link", "set", "lo", "up"])
     for member in range(MEMBERS):
         subprocess.check_call(["ip", "address", "add", f"{ip(member)}/32", "dev", "lo"])
     nft("add table ip test; add counter ip test sent")
@@ -74,17 +70,16 @@ def set_up_network() -> None:
 class Cluster:
     """Real agents, with their secret, logs and sockets in the current directory."""
 
-    def __init__(self) -> None:
-        self.agents: dict[int, subprocess.Popen[bytes]] = {}
+    def __init__(self, processes: Processes) -> None:
+        self.processes = processes
+        self.agents: dict[int, Process] = {}
         subprocess.check_output([AGENT, "secret", "secret"], stderr=subprocess.STDOUT)
 
     def start(self, member: int) -> None:
-        command = [AGENT, "run", f"{ip(member)}:{PORT}", "--cluster=prod", "--secret-file=secret"]
-        command += [f"--name=web{member}", f"--control={member}.sock", "--log=json"]
-        command += [f"--tag={tag}" for tag in TAGS]
-        command += [f"--announce={ip(seed)}:{PORT}" for seed in range(SEEDS)]
-        with open(f"{member}.log", "w") as log:
-            self.agents[member] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=log)
+        options = ["--cluster=prod", "--secret-file=secret", f"--name=web{member}", "--log=json"]
+        options += [f"--tag={tag}" for tag in TAGS]
+        options += [f"--announce={ip(seed)}:{PORT}" for seed in range(SEEDS)]
+        self.agents[member] = start_agent(self.processes, ip(member), *options)
 
     def kill(self, member: int) -> None:
         agent = self.agents.pop(member)
@@ -93,7 +88,7 @@ class Cluster:
 
     def changes(self, member: int) -> Iterator[tuple[float, str, bool]]:
         """Yields the time, the peer's IP address and whether it is active, from a member's log."""
-        for line in Path(f"{member}.log").read_text().split("\n")[:-1]:
+        for line in self.agents[member].output().split("\n")[:-1]:
             entry = json.loads(line)
             words = entry["message"].split()
             if words[0] == "member" and words[1] in ("up", "restarted", "down"):
@@ -104,8 +99,7 @@ class Cluster:
         """Returns the time of the last change, if each agent lists exactly the running ones."""
         last = 0.0
         for member, agent in self.agents.items():
-            if agent.poll() is not None:
-                sys.exit(f"agent {member} exited:\n{Path(f'{member}.log').read_text()}")
+            assert agent.poll() is None, f"agent {member} exited"
             is_active = {}
             for at, peer, active in self.changes(member):
                 is_active[peer] = active
@@ -126,8 +120,7 @@ class Cluster:
     def idle_payload(self) -> float:
         for member in range(MEMBERS):
             self.start(member)
-        if self.seconds_to_converge() == math.inf:
-            sys.exit("the agents did not form a cluster")
+        assert self.seconds_to_converge() < math.inf, "the agents did not form a cluster"
         time.sleep(WARM_UP_SECONDS)
         before, since = payload_sent(), time.monotonic()
         time.sleep(IDLE_SECONDS)
@@ -171,37 +164,23 @@ def report(name: str, simulated: list[float], real: list[float]) -> float:
     return medians[0] / medians[1]
 
 
-def compare(cluster: Cluster) -> None:
-    print(f"{'':<40} {'simulator':>10} {'real agents':>12}")
+@pytest.mark.needs("nft", SIMULATOR)
+def test_simulator_predicts_real_agents(network, processes):
+    set_up_network()
+    cluster = Cluster(processes)
+
+    print(f"\n{'':<40} {'simulator':>10} {'real agents':>12}")
     idle = [run["bytes_per_node_second"] for run in simulate("quiet", f"duration={IDLE_SECONDS}s")]
-    if abs(report("idle payload, B/s", idle, [cluster.idle_payload()]) - 1) > TOLERANCE:
-        sys.exit(f"the idle payloads differ by more than {TOLERANCE:.0%}")
+    assert abs(report("idle payload, B/s", idle, [cluster.idle_payload()]) - 1) <= TOLERANCE
+
     victims = iter(range(SEEDS, MEMBERS))
     real = [cluster.crash(next(victims), is_silent=False) for _ in range(CRASHES)]
     report("a crash is known to all, s", simulated_seconds("killed-process"), real)
     real = [cluster.crash(next(victims), is_silent=True) for _ in range(CRASHES)]
     report("a silent host is known to all, s", simulated_seconds("crash"), real)
+
     real = [cluster.partition() for _ in range(PARTITIONS)]
     half = list(range(MEMBERS // 2, MEMBERS))
     fault = f"kind='partition', within='5s', for='{PARTITION_SECONDS}s', members.index={half}"
     simulated = simulated_seconds("partition", f"faults=[{{ {fault} }}]")
     report("views converge after a partition, s", simulated, real)
-
-
-def main() -> None:
-    if sys.argv[1:] != ["--in-namespace"]:
-        unshare = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]
-        os.execvp("unshare", [*unshare, sys.executable, "-B", __file__, "--in-namespace"])
-    set_up_network()
-    with tempfile.TemporaryDirectory() as directory:
-        os.chdir(directory)
-        cluster = Cluster()
-        try:
-            compare(cluster)
-        finally:
-            for member in list(cluster.agents):
-                cluster.kill(member)
-
-
-if __name__ == "__main__":
-    main()

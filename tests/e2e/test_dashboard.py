@@ -1,28 +1,27 @@
-#!/usr/bin/env -S python3 -B
 """Tests of the dashboard in Chromium, against real agents and a simulated large cluster.
 
-Needs root, `unshare`, `ip`, and Debian's `chromium` and `chromium-driver`. FOCA_AGENT_PROGRAM
-selects the agent. FOCA_PICTURES names a directory for screenshots.
+FOCA_PICTURES names a directory for screenshots.
 """
 
-import hashlib
-import json
 import os
 import re
 import signal
-import subprocess
-import threading
-import time
 import urllib.parse
 import urllib.request
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any
 
-from browser import AGENT, ENTER, ESCAPE, TAB, Browser, Processes, expect, sandbox
+import pytest
+from support.agents import control, start_agent
+from support.browser import ENTER, ESCAPE, TAB, Browser
+from support.environment import ROOT
+from support.processes import Process, Processes
+from support.simulated_cluster import Simulation
+from support.waiting import expect, wait
+
+pytestmark = pytest.mark.needs("chromium", "chromedriver")
 
 URL = "http://127.0.0.2:7947/"
-PICTURES = os.environ.get("FOCA_PICTURES") and Path(os.environ["FOCA_PICTURES"]).resolve()
+PICTURES = os.environ.get("FOCA_PICTURES") and ROOT / os.environ["FOCA_PICTURES"]
 NAMES = "#rows .name a"
 # Rendered as markup, this name adds an image. Names cannot contain spaces or `=`.
 HOSTILE = "<img>&amp;!"
@@ -46,23 +45,64 @@ class Cluster:
 
     def __init__(self, processes: Processes) -> None:
         self.processes = processes
-        self.agents: dict[str, subprocess.Popen[bytes]] = {}
+        self.agents: dict[str, Process] = {}
         for name in MEMBERS:
             self.start(name)
 
     def start(self, name: str) -> None:
         ip, tags = MEMBERS[name]
-        options = ["--announce=127.0.0.2:7946", "--announce=127.0.0.3:7946"]
+        options = [f"--name={name}", "--announce=127.0.0.2:7946", "--announce=127.0.0.3:7946"]
+        options += [f"--tag={tag}" for tag in tags]
         if name == "db1":
             Path("db1.tags").write_text("")
             options += ["--http=127.0.0.2:7947", "--tags=db1.tags"]
-        self.agents[name] = self.processes.agent(ip, name, tags, *options)
+        self.agents[name] = start_agent(self.processes, ip, *options)
+
+    def control(self, name: str, *arguments: str) -> None:
+        control(MEMBERS[name][0], *arguments)
 
 
-def control(name: str, *arguments: str) -> None:
-    """Runs a command on a member's agent."""
-    command = [AGENT, *arguments, f"--agent={MEMBERS[name][0]}.sock"]
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+@pytest.fixture
+def cluster(network, processes):
+    cluster = Cluster(processes)
+    expect("/readyz", lambda: urllib.request.urlopen(f"{URL}readyz").status, 200)
+    return cluster
+
+
+@pytest.fixture
+def browser(cluster, processes):
+    """Shows the healthy cluster. The page must log no error during the test."""
+    browser = Browser(processes)
+    browser.emulate(1280, 900)
+    browser.open(URL)
+    browser.expect("h1", "All 5 members answer")
+    browser.expect(NAMES, *BY_NAME)
+    yield browser
+    # Requests fail while the agent is stopped or stalled.
+    assert not [line for line in browser.console() if not re.match(r"http\S+/v1/", line)]
+
+
+@pytest.fixture
+def departures(browser, cluster):
+    """With the focus on web10, one member drains, one leaves, and web10 crashes."""
+    browser.click("#sort-tags")
+    browser.click("#sort-state")
+    browser.expect("#state-alive", "5 alive")
+    browser.press(TAB * 7)
+    browser.expect(":focus", "web10")
+
+    cluster.control("web9", "tags", "drain=kernel")
+    cluster.agents[HOSTILE].terminate()
+    browser.expect("h1", f"4 members answer; web9 is draining; {HOSTILE} has left")
+    cluster.agents["web10"].kill()
+    browser.expect("h1", "web10 is down")
+
+
+@pytest.fixture
+def simulation(cluster):
+    with Simulation(URL) as simulation:
+        yield simulation
+        simulation.shutdown()
 
 
 def check_layout(browser: Browser, name: str) -> None:
@@ -78,7 +118,7 @@ def check_layout(browser: Browser, name: str) -> None:
 
 def expect_line(browser: Browser, selector: str, pattern: str) -> None:
     """Waits until the text of some element matches a regular expression."""
-    expect(pattern, lambda: any(re.search(pattern, text) for text in browser.texts(selector)))
+    wait(pattern, lambda: any(re.search(pattern, text) for text in browser.texts(selector)))
 
 
 def fragment(browser: Browser) -> dict[str, str]:
@@ -92,9 +132,6 @@ def search(browser: Browser, query: str) -> None:
 
 
 def test_table(browser: Browser) -> None:
-    browser.open(URL)
-    browser.expect("h1", "All 5 members answer")
-    browser.expect(NAMES, *BY_NAME)
     browser.expect("#rows tr:last-child :is(.address, .status)", "127.0.0.10:7946", "alive")
     browser.expect("#rows tr:last-child .tag", "role=web", "zone=b")
     expect_line(browser, "#rows .age", r"^\d+ (s|min)$")
@@ -139,8 +176,8 @@ def test_url(browser: Browser) -> None:
     browser.expect(NAMES, *BY_NAME)
 
 
-def test_hostile_text(browser: Browser) -> None:
-    control(HOSTILE, "event", "deploy", "<img>")
+def test_hostile_text(browser: Browser, cluster: Cluster) -> None:
+    cluster.control(HOSTILE, "event", "deploy", "<img>")
     browser.open(f"{URL}#by=constructor")
     browser.expect("#groups b", "no constructor", "x")
     browser.click("#by option[value='cpu%']")
@@ -158,18 +195,9 @@ def test_hostile_text(browser: Browser) -> None:
     browser.click("#close")
 
 
-def test_departures(browser: Browser, cluster: Cluster) -> None:
+@pytest.mark.usefixtures("departures")
+def test_departures(browser: Browser) -> None:
     """Members that drain, leave and crash move to the top, and the focus stays on its link."""
-    browser.click("#sort-tags")
-    browser.click("#sort-state")
-    browser.expect("#state-alive", "5 alive")
-    browser.press(TAB * 7)
-    browser.expect(":focus", "web10")
-    control("web9", "tags", "drain=kernel")
-    cluster.agents[HOSTILE].terminate()
-    browser.expect("h1", f"4 members answer; web9 is draining; {HOSTILE} has left")
-    cluster.agents["web10"].kill()
-    browser.expect("h1", "web10 is down")
     assert browser.evaluate("document.title") == "web10 is down"
     browser.expect(NAMES, "web10", "web9", HOSTILE, "db1", "db2")
     browser.expect("#rows .status", "down", "draining", "left", "alive", "alive")
@@ -181,6 +209,7 @@ def test_departures(browser: Browser, cluster: Cluster) -> None:
     check_layout(browser, "5-failing")
 
 
+@pytest.mark.usefixtures("departures")
 def test_detail(browser: Browser) -> None:
     browser.press(ENTER)
     browser.expect("#detail-title", "web10")
@@ -197,6 +226,7 @@ def test_detail(browser: Browser) -> None:
     assert "member" not in fragment(browser)
 
 
+@pytest.mark.usefixtures("departures")
 def test_state_filters(browser: Browser) -> None:
     browser.click("#state-down")
     browser.expect(NAMES, "web10")
@@ -208,6 +238,7 @@ def test_state_filters(browser: Browser) -> None:
     browser.click("#clear")
 
 
+@pytest.mark.usefixtures("departures")
 def test_stopped_agent(browser: Browser, cluster: Cluster) -> None:
     def expect_outage(reason: str) -> None:
         browser.expect("h1", "This node is not responding")
@@ -236,93 +267,19 @@ def test_stopped_agent(browser: Browser, cluster: Cluster) -> None:
 
 def test_own_faults(browser: Browser, cluster: Cluster) -> None:
     """The headline has the kinds of the node's faults, and says when it is cut off."""
-    control("db1", "wait", "3")
     Path("db1.tags").write_text("private")
     cluster.agents["db1"].send_signal(signal.SIGHUP)
-    expect_line(browser, "h1.suspect", r"^This node has the fault reload\. .*3 members answer")
+    expect_line(browser, "h1.suspect", r"^This node has the fault reload\. .*5 members answer")
     with urllib.request.urlopen(f"{URL}v1/info") as response:
         assert "db1.tags" not in response.read().decode()
     check_layout(browser, "5-fault")
-    for name in ("db2", "web9"):
+
+    for name in MEMBERS.keys() - {"db1"}:
         cluster.agents[name].send_signal(signal.SIGSTOP)
     browser.expect("h1.down", "This node has the fault reload. This node reaches no peer")
     Path("db1.tags").write_text("")
-    control("db1", "reload")
+    cluster.control("db1", "reload")
     browser.expect("h1.down", "This node reaches no peer")
-
-
-class Simulation(ThreadingHTTPServer):
-    """Serves the agent's page under `/cluster`, for a made-up cluster whose addresses are keys."""
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 8080), SimulationHandler)
-        with urllib.request.urlopen(URL) as response:
-            self.page = response.read().decode()
-            self.policy = response.headers["Content-Security-Policy"]
-        self.lock = threading.Lock()
-        self.is_stalled = False
-        self.reset(0)
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def reset(self, size: int) -> None:
-        """Starts over with members that joined 50 minutes ago."""
-        with self.lock:
-            self.started = time.time() - 3000
-            self.events: list[dict[str, Any]] = []
-            self.members: list[dict[str, Any]] = []
-            for number in range(size):
-                # The last member has no name.
-                name = f"node{number}" if number < size - 1 else ""
-                tags = {"zone": "abc"[number % 3], "rack": f"r{number // 40}", "role": "web"}
-                addr = hashlib.sha256(name.encode()).hexdigest()
-                self.members.append({"addr": addr, "name": name, "tags": tags, "generation": 1})
-        self.change(range(size), "up", "alive", 3000)
-
-    def change(self, numbers: range, event: str, state: str, seconds_ago: float) -> None:
-        with self.lock:
-            since = time.time() - seconds_ago
-            for number in numbers:
-                member = self.members[number]
-                member.update(state=state, since=since)
-                subject = {"addr": member["addr"], "name": member["name"]}
-                self.events.append({"time": since, "event": event, "member": subject})
-
-    def crash(self, numbers: range, seconds_ago: float) -> None:
-        self.change(numbers, "silent", "alive", seconds_ago + 6)
-        self.change(numbers, "suspect", "suspect", seconds_ago + 5.5)
-        self.change(numbers, "down", "down", seconds_ago)
-
-    def respond(self, path: str, last_event: int) -> tuple[int, str]:
-        if path in ("/cluster", "/cluster/"):
-            return 200, self.page
-        if self.is_stalled:
-            return 503, '{"error":{"code":"stalled"}}'
-        if path == "/cluster/v1/info":
-            info = {"addr": self.members[0]["addr"], "name": "node0", "ready": True}
-            return 200, json.dumps(info | {"started": self.started, "now": time.time()})
-        if path == "/cluster/v1/members":
-            return 200, json.dumps({"members": self.members})
-        if path == "/cluster/v1/events":
-            events = enumerate(self.events[last_event:], last_event + 1)
-            return 200, "".join(f"id: {n}\ndata: {json.dumps(event)}\n\n" for n, event in events)
-        return 404, ""
-
-
-class SimulationHandler(BaseHTTPRequestHandler):
-    server: Simulation
-
-    def do_GET(self) -> None:
-        path = urllib.parse.urlsplit(self.path).path
-        with self.server.lock:
-            status, text = self.server.respond(path, int(self.headers.get("Last-Event-ID", 0)))
-        self.send_response(status)
-        self.send_header("Content-Type", "text/plain" if "/v1/" in path else "text/html")
-        self.send_header("Content-Security-Policy", self.server.policy)
-        self.end_headers()
-        self.wfile.write(text.encode())
-
-    def log_message(self, format: str, *args: object) -> None:
-        pass
 
 
 def test_history(browser: Browser, simulation: Simulation) -> None:
@@ -353,7 +310,7 @@ def test_history(browser: Browser, simulation: Simulation) -> None:
     browser.click("#log summary")
     browser.expect("#log a", *(f"node{number}" for number in range(3, 21, 3)))
     browser.open("http://127.0.0.1:8080/cluster#sort=age")
-    expect("the youngest state is first", lambda: browser.texts(NAMES)[6:8], ["node10", "node8"])
+    expect("the order by age", lambda: browser.texts(NAMES)[6:8], ["node10", "node8"])
 
 
 def test_large_cluster(browser: Browser, simulation: Simulation) -> None:
@@ -385,35 +342,6 @@ def test_large_cluster(browser: Browser, simulation: Simulation) -> None:
 
 def test_error_on_first_load(browser: Browser, simulation: Simulation) -> None:
     simulation.is_stalled = True
-    browser.send("refresh")
+    browser.open("http://127.0.0.1:8080/cluster/")
     browser.expect("#outage", "The response was HTTP 503 (stalled). Retrying…")
     browser.expect("main")
-
-
-def main() -> None:
-    with sandbox() as processes:
-        cluster = Cluster(processes)
-        browser = Browser(processes)
-        expect("the agent is ready", lambda: urllib.request.urlopen(f"{URL}readyz").status, 200)
-        simulation = Simulation()
-        browser.emulate(1280, 900)
-        test_table(browser)
-        test_search(browser)
-        test_url(browser)
-        test_hostile_text(browser)
-        test_departures(browser, cluster)
-        test_detail(browser)
-        test_state_filters(browser)
-        test_stopped_agent(browser, cluster)
-        test_own_faults(browser, cluster)
-        test_history(browser, simulation)
-        test_large_cluster(browser, simulation)
-        test_error_on_first_load(browser, simulation)
-        # Requests fail while the agent is stopped or stalled.
-        errors = [line for line in browser.console() if not re.match(r"http\S+/v1/", line)]
-        assert not errors, errors
-        browser.close()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,0 +1,94 @@
+"""Tests of foca-core's socket examples against a real agent, as projects of their own.
+
+Each is built with only the dependencies that its header lists.
+"""
+
+import shutil
+import signal
+import socket
+import subprocess
+from pathlib import Path
+
+import pytest
+from support.environment import AGENT, ROOT, TARGET
+from support.processes import Process, Processes
+from support.waiting import TIMEOUT
+
+PROJECTS = TARGET / "loops"
+ANY_PORT = "127.0.0.1:0"
+
+
+@pytest.fixture(scope="module", params=["blocking_udp", "tokio_udp"])
+def example(request) -> Path:
+    """Copies an example into a new project, and returns its executable."""
+    name = request.param
+    source = ROOT / f"foca-core/examples/{name}.rs"
+    header = source.read_text().split("//! ```toml\n")[1].split("//! ```")[0]
+    dependencies = header.replace("//! ", "").replace("../foca/", f"{ROOT}/")
+    project = PROJECTS / name
+    (project / "src").mkdir(parents=True, exist_ok=True)
+    shutil.copy(source, project / "src/main.rs")
+    shutil.copy(ROOT / "Cargo.lock", project)
+    package = f'[workspace]\n[package]\nname = "{name}"\nedition = "2024"\n'
+    (project / "Cargo.toml").write_text(package + dependencies)
+    command = ["cargo", "build", "--quiet", "--config=profile.dev.debug=false"]
+    subprocess.check_call([*command, "--target-dir", PROJECTS], cwd=project)
+    return PROJECTS / "debug" / name
+
+
+def leave(member: Process, number: signal.Signals = signal.SIGINT) -> None:
+    member.send_signal(number)
+    assert member.wait(TIMEOUT) == 0
+
+
+def start_agent(processes: Processes, addr: str, *options: str) -> tuple[Process, str]:
+    agent = processes.start(AGENT, "run", addr, "--control", "none", *options)
+    return agent, agent.wait_for(r"listening on (\S+),")[1]
+
+
+def start_without_seed(processes: Processes, example: Path) -> tuple[Process, str, str]:
+    """Starts an example that loses two join requests. Returns it, its address and the seed's."""
+    with socket.socket(type=socket.SOCK_DGRAM) as absent:
+        absent.bind(("127.0.0.1", 0))
+        absent.settimeout(TIMEOUT)
+        seed = "{}:{}".format(*absent.getsockname())
+        member = processes.start(example, ANY_PORT, seed)
+        absent.recv(1_500)
+        return member, "{}:{}".format(*absent.recvfrom(1_500)[1]), seed
+
+
+def joins_and_leaves(member: Process, agent: Process, agent_addr: str) -> str:
+    """Returns the address of the member."""
+    member.wait_for(rf"MemberUp\(NodeId {{ addr: {agent_addr},")
+    addr = agent.wait_for(r"member up ([\d.]+:\d+)")[1]
+    leave(member)
+    agent.wait_for(f"member left {addr}")
+    assert "rejected" not in agent.output()
+    return addr
+
+
+def test_agent_starts_first(processes: Processes, example: Path) -> None:
+    agent, seed = start_agent(processes, ANY_PORT)
+    addr = joins_and_leaves(processes.start(example, ANY_PORT, seed), agent, seed)
+    # It returns, with a seed list that includes itself.
+    processes.start(example, addr, addr, seed)
+    agent.wait_for(f"(?s)member left {addr}.*member up {addr}")
+
+
+def test_agent_starts_later(processes: Processes, example: Path) -> None:
+    member, _, seed = start_without_seed(processes, example)
+    joins_and_leaves(member, *start_agent(processes, seed))
+
+
+def test_seed_starts_after_another_peer(processes: Processes, example: Path) -> None:
+    member, addr, seed = start_without_seed(processes, example)
+    peer, _ = start_agent(processes, ANY_PORT, "--announce", addr)
+    member.wait_for("Joined")
+    start_agent(processes, seed)
+    peer.wait_for(f"member up {seed}")
+
+
+def test_leaves_while_alone(processes: Processes, example: Path) -> None:
+    member, _, _ = start_without_seed(processes, example)
+    # tokio has SIGTERM only on Unix, and its example is portable.
+    leave(member, signal.SIGTERM if example.name == "blocking_udp" else signal.SIGINT)
