@@ -29,9 +29,20 @@ import tempfile
 import time
 from collections.abc import Iterator
 
-from crashes import FIRST_PORT, ROOT, SEEDS, detect_crash, start_cluster, wait_until
-from stack import enter_namespace, format_value
-from stack_agents import FocaAgent, SerfAgent, name
+from harness import (
+    FIRST_PORT,
+    ROOT,
+    SEEDS,
+    Cluster,
+    FocaAgent,
+    SerfAgent,
+    detect_crash,
+    enter_namespace,
+    format_value,
+    name,
+    start_cluster,
+    wait_until,
+)
 
 AGENTS = 12
 # Round trips in seconds. The region of a process is its port modulo three.
@@ -45,7 +56,6 @@ LATE_SECONDS = 0.003
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
 IP_HEADER_BYTES, ICMP_HEADER_BYTES = 20, 8
 
-Cluster = list[FocaAgent] | list[SerfAgent]
 Samples = Iterator[tuple[str, float]]
 
 

@@ -16,7 +16,6 @@ import argparse
 import contextlib
 import json
 import math
-import os
 import pathlib
 import random
 import resource
@@ -31,21 +30,29 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
-from crashes import (
+from harness import (
     FIRST_PORT,
     ROOT,
     SEEDS,
     TIMEOUT_SECONDS,
+    Args,
+    Cluster,
+    FocaAgent,
+    cluster,
     cpu_seconds,
-    detect_crash,
+    crash_trial,
+    dropping,
+    enter_namespace,
+    first_event,
+    format_value,
     has_reported,
     log_offsets,
     loopback_traffic,
+    poll,
     proc_field,
-    start_cluster,
+    run_trials,
     wait_until,
 )
-from stack_agents import FocaAgent, SerfAgent, first_event
 
 # The load generator's first member, and the address of the one real member beside it.
 LOAD_SEED = "127.1.0.1:7000"
@@ -53,25 +60,10 @@ REAL_ADDR = f"127.0.0.1:{FIRST_PORT}"
 SIMULATED_MEMBERS_MAX = 1000
 PAUSED_AGENTS_MAX = 20
 PAUSE_TOLERANCE = "--pause-tolerance=10s"
-STOP_SIGNALS = [signal.SIGHUP, signal.SIGINT, signal.SIGTERM]
-# Set in the environment once the script runs in its own network namespace.
-IN_NAMESPACE = "FOCA_BENCH_IN_NAMESPACE"
 
-Args = argparse.Namespace
 Process = subprocess.Popen[bytes]
 # The label of a row with its unit, and one measured value.
 Samples = Iterator[tuple[str, float]]
-Cluster = list[FocaAgent] | list[SerfAgent]
-
-
-def poll(condition: Callable[[], object], interval: float) -> bool:
-    """Wait for a condition, and return whether it held before the timeout."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(interval)
-    return True
 
 
 def cold_start(args: Args) -> Samples:
@@ -250,30 +242,6 @@ def query(args: Args) -> Samples:
 # Clusters of real agents. A trial takes a running cluster, and leaves it complete.
 
 
-@contextlib.contextmanager
-def cluster(args: Args, program: str, flags: list[str]) -> Iterator[Cluster]:
-    kind, executable = (SerfAgent, args.serf) if program == "serf" else (FocaAgent, args.agent)
-    with tempfile.TemporaryDirectory() as path:
-        agents = [kind(executable, pathlib.Path(path), n, flags) for n in range(args.agents)]
-        try:
-            start_cluster(agents)
-            time.sleep(args.settle)
-            yield agents
-        finally:
-            for agent in agents:
-                agent.kill()
-
-
-def run_trials(
-    args: Args, program: str, flags: list[str], trial: Callable[[Cluster], float]
-) -> Iterator[float]:
-    with cluster(args, program, flags) as agents:
-        for _ in range(args.runs):
-            # A random delay, so that trials do not start in step with the agents' timers.
-            time.sleep(args.settle * random.uniform(0.7, 1))
-            yield trial(agents)
-
-
 def compare_with_serf(args: Args, label: str, trial: Callable[[Cluster], float]) -> Samples:
     for seconds in run_trials(args, "foca", args.agent_flags, trial):
         yield f"{label} is known to all of {args.agents} agents, s", seconds
@@ -312,10 +280,6 @@ def tags(args: Args) -> Samples:
     return compare_with_serf(args, "a tag change", trial)
 
 
-def crash_trial(agents: Cluster) -> float:
-    return detect_crash(agents, [random.choice(agents)])["all"]
-
-
 def crash(args: Args) -> Samples:
     return compare_with_serf(args, "`kill -9`", crash_trial)
 
@@ -344,17 +308,6 @@ def pause(args: Args) -> Samples:
     yield f"{label}, with `{PAUSE_TOLERANCE}`: declared down", declared_down(flags)
     for seconds in run_trials(args, "foca", flags, crash_trial):
         yield f"`kill -9` is known to all, with `{PAUSE_TOLERANCE}`, s", seconds
-
-
-@contextlib.contextmanager
-def dropping(packets: str) -> Iterator[None]:
-    """Silently drop the incoming packets that match an nft expression."""
-    chain = f"type filter hook input priority 0; {packets} drop;"
-    subprocess.run(["nft", f"table inet bench {{ chain input {{ {chain} }}; }}"], check=True)
-    try:
-        yield
-    finally:
-        subprocess.run(["nft", "delete table inet bench"], check=True)
 
 
 def silent(args: Args) -> Samples:
@@ -481,27 +434,6 @@ def parse_args() -> Args:
         if not shutil.which(program):
             parser.error(f"cannot find {program}")
     return args
-
-
-def format_value(value: float) -> str:
-    return f"over {TIMEOUT_SECONDS}" if value == math.inf else f"{value:.3g}"
-
-
-def stop(*_: object) -> None:
-    """Exit with an exception, which kills the agents. A second signal must not interrupt that."""
-    for number in STOP_SIGNALS:
-        signal.signal(number, signal.SIG_IGN)
-    raise SystemExit("interrupted")
-
-
-def enter_namespace() -> None:
-    """Restart this script in a new network namespace, and make signals end its processes."""
-    if IN_NAMESPACE not in os.environ:
-        command = ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv]
-        os.execvpe("unshare", command, {**os.environ, IN_NAMESPACE: "1"})
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for number in STOP_SIGNALS:
-        signal.signal(number, stop)
 
 
 def main() -> None:

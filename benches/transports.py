@@ -17,17 +17,27 @@ import os
 import resource
 import secrets
 import shutil
-import signal
 import socket
 import statistics
-import subprocess
 import sys
 import time
 from collections.abc import Iterator
 
-from crashes import ROOT, has_reported, log_offsets, loopback_traffic, wait_until
-from stack import IN_NAMESPACE, STOP_SIGNALS, Args, cluster, crash_trial, poll, run_trials, stop
-from stack_agents import FocaAgent
+from harness import (
+    ROOT,
+    Args,
+    FocaAgent,
+    cluster,
+    crash_trial,
+    dropping,
+    enter_namespace,
+    has_reported,
+    log_offsets,
+    loopback_traffic,
+    poll,
+    run_trials,
+    wait_until,
+)
 
 LOSS_PERCENT = 10
 SWITCH_STEPS = ["udp,tcp", "tcp,udp", "tcp", "tcp,udp", "udp,tcp", "udp"]
@@ -36,20 +46,6 @@ GARBAGE = [b"", b"\x00\x03abc", b"GET / HTTP/1.1\r\n"]
 
 # The label of a row with its unit, and its value.
 Rows = Iterator[tuple[str, object]]
-
-
-@contextlib.contextmanager
-def dropping(match: str) -> Iterator[None]:
-    """Drop matching packets on arrival, so that the sender gets no error."""
-    table = f"inet foca_{secrets.token_hex(4)}"
-    chain = f"chain input {{ type filter hook input priority 0; {match} drop; }}"
-    subprocess.run(
-        ["nft", "-f", "-"], input=f"table {table} {{\n{chain}\n}}\n".encode(), check=True
-    )
-    try:
-        yield
-    finally:
-        subprocess.run(["nft", f"delete table {table}"], check=True)
 
 
 def declared_down(offsets: dict[FocaAgent, int]) -> int:
@@ -165,12 +161,7 @@ def parse_args() -> Args:
 
 def main() -> None:
     args = parse_args()
-    if IN_NAMESPACE not in os.environ:
-        command = ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv]
-        os.execvpe("unshare", command, {**os.environ, IN_NAMESPACE: "1"})
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for number in STOP_SIGNALS:
-        signal.signal(number, stop)
+    enter_namespace()
     _soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     os.environ["FOCA_SECRET"] = secrets.token_hex(32)
