@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import ssl
 import subprocess
 import threading
 import time
@@ -195,10 +196,15 @@ def is_reloaded():
     return Path("reloaded").exists()
 
 
+def master(command):
+    """Returns the response of HAProxy's master socket, which is empty while that is closed."""
+    socat = ["socat", "-t", "60", "-", "unix:haproxy-master.sock"]
+    return subprocess.run(socat, input=f"{command}\n", text=True, capture_output=True).stdout
+
+
 def healthy_servers():
     """Returns the hosts that pass HAProxy's checks, whose state is 2."""
-    socat = ["socat", "-t", "60", "-", "unix:haproxy-master.sock"]
-    state = subprocess.check_output(socat, input="@1 show servers state web\n", text=True)
+    state = master("@1 show servers state web")
     return {int(host) for host in re.findall(r":8080 127\.0\.0\.(\d+) 2 ", state)}
 
 
@@ -281,7 +287,7 @@ def test_no_request_is_lost(site, processes):
 
     wait("the handler fails, because HAProxy does not run", lambda: balancer_handler()["failed"])
     wait("all servers are in its file", lambda: listed_servers() == set(agents))
-    processes.start("sh", "-c", defaults + 'exec haproxy -W -f "$CONFIG" $EXTRAOPTS')
+    start_haproxy(processes, defaults)
     wait("the handler runs again", lambda: balancer_handler()["code"] == 0)
 
     threading.Thread(target=site.send_requests, daemon=True).start()
@@ -294,3 +300,62 @@ def test_no_request_is_lost(site, processes):
     assert not site.failures, site.failures
     # The balancer is still isolated, so its agent does not run the script at the same time.
     check_bad_tags()
+
+
+def worker():
+    """Returns the PID of HAProxy's current worker in a list, or an empty list."""
+    return re.findall(r"^Pid: (\d+)", master("@1 show info"), re.MULTILINE)
+
+
+def start_haproxy(processes, defaults):
+    haproxy = processes.start("sh", "-c", defaults + 'exec haproxy -W -f "$CONFIG" $EXTRAOPTS')
+    wait("HAProxy runs", worker)
+    return haproxy
+
+
+def run_script(*hosts):
+    members = [{"tags": {"http": f"127.0.0.{host}:8080"}} for host in hosts]
+    subprocess.run(["./haproxy.sh"], input=json.dumps({"members": members}), text=True, check=True)
+
+
+def request():
+    with urllib.request.urlopen("http://127.0.0.1:8080/", timeout=30) as response:
+        return response.status
+
+
+def test_tls_to_the_servers_can_be_enabled(site, processes):
+    """The saved state of the servers must not override `base.cfg`."""
+    defaults = install_balancer()
+    haproxy = start_haproxy(processes, defaults)
+    run_script(3, 4)
+    wait("a request succeeds", request)
+
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain("site.pem")
+    for server in site.servers:
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
+    with open("base.cfg", "a") as base:
+        base.write("  default-server ssl verify none\n")
+    run_script(3, 4)
+    wait("a request succeeds after the reload", request, timeout=30)
+
+    haproxy.terminate()
+    haproxy.wait()
+    start_haproxy(processes, defaults)
+    wait("a request succeeds after a restart", request, timeout=30)
+
+
+def test_manual_reload_does_not_restore_old_failures(site, processes):
+    start_haproxy(processes, install_balancer())
+    site.reused = {3, 4, 5}
+    run_script(3, 4, 5)
+    wait("all servers are down", lambda: not healthy_servers())
+    run_script(3, 4)
+    site.reused = set()
+    wait("they are up", lambda: healthy_servers() == {3, 4})
+
+    old = worker()
+    master("reload")
+    wait("a new worker runs", lambda: worker() not in ([], old))
+    assert healthy_servers() == {3, 4}
+    assert request() == 200
