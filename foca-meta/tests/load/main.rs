@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use foca_base::random::Random;
 use foca_core_support::counting::{Counting, measure};
-use foca_core_support::{addr, millis, seconds};
+use foca_core_support::{addr, millis, seconds, seed_count};
 use foca_meta::{PING_QUERY, QueryError};
 use foca_sim_network::Link;
 
@@ -53,7 +53,7 @@ fn sustain(plan: Plan, periods: u32, check: impl Fn(&Period)) -> World {
 }
 
 fn seeds() -> Range<u32> {
-    0..std::env::var("LOAD_SEEDS").map_or(8, |seeds| seeds.parse().expect("a number"))
+    0..seed_count(8)
 }
 
 fn at_least(rate: u64) -> impl Fn(&Period) {
@@ -311,7 +311,7 @@ fn inject_fault(world: &mut World, random: &mut Random) -> bool {
     false
 }
 
-/// `LOAD_SEEDS=100` runs more worlds.
+/// `FOCA_SEEDS=100` runs more worlds.
 /// Rule: ASK-3
 #[test]
 #[ignore = "long simulation, which the gate runs"]

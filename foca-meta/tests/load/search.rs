@@ -1,6 +1,7 @@
 //! A search over random overloads for a light, quick stream that starves beside heavy ones.
 //!
-//! `SEARCH_SEEDS=1000..1500` tries other workloads, and `--nocapture` prints those that starve.
+//! `FOCA_SEEDS=500` tries more workloads, `SEARCH_SEEDS=1000..1500` other ones, and `--nocapture`
+//! prints those that starve.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -257,7 +258,8 @@ fn search(seeds: Range<u32>, variant: Variant) -> Found {
 
 /// Checks that at most `percent` of the workloads starve a stream. Returns what was found.
 fn assert_rarely_starved(default_count: u32, variant: Variant, percent: usize) -> Found {
-    let seeds = std::env::var("SEARCH_SEEDS").map_or(100..100 + default_count, |seeds| {
+    let count = foca_core_support::seed_count(default_count);
+    let seeds = std::env::var("SEARCH_SEEDS").map_or(100..100 + count, |seeds| {
         let (start, end) = seeds.split_once("..").expect("a range");
         start.parse().expect("a number")..end.parse().expect("a number")
     });

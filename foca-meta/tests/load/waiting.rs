@@ -385,7 +385,7 @@ fn rate_recovers_after_the_peer_has_refused_everything() {
     at_least(30)(&complete(&mut world, 10));
 }
 
-/// `LOAD_SEEDS=100` runs more worlds.
+/// `FOCA_SEEDS=100` runs more worlds.
 /// Rule: ASK-3, ASK-10
 #[test]
 #[ignore = "long simulation, which the gate runs"]

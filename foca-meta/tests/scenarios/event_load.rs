@@ -687,13 +687,12 @@ fn leave_reports_the_events_that_it_could_not_send() {
     assert_eq!((error.events, error.peers), (60, 19));
 }
 
-/// `LOAD_SEEDS=100` runs more clusters.
+/// `FOCA_SEEDS=100` runs more clusters.
 /// Rule: EVENT-6
 #[test]
 #[ignore = "long simulation, which the gate runs"]
 fn bursts_reach_every_member_during_random_faults() {
-    let seeds = std::env::var("LOAD_SEEDS").map_or(4, |seeds| seeds.parse().expect("a number"));
-    for seed in 0..seeds {
+    for seed in 0..u64::from(foca_core_support::seed_count(4)) {
         let mut random = Random::new(seed);
         let mut pick = |count| random.below(count) as usize;
         let size = [4, 10, 25, 50][pick(4)];

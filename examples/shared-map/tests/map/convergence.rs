@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: CC0-1.0
-//! The map's invariants under random faults. `MAP_SEEDS` sets the number of runs.
+//! The map's invariants under random faults. `FOCA_SEEDS` sets the number of runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -309,8 +309,8 @@ fn run(seed: u64, variant: Variant) -> Result<u32, String> {
 }
 
 fn seeds() -> impl Iterator<Item = u64> {
-    let count = std::env::var("MAP_SEEDS").map_or(Ok(3), |count| count.parse());
-    0..count.expect("MAP_SEEDS is a number")
+    let count = std::env::var("MAP_SEEDS").or_else(|_| std::env::var("FOCA_SEEDS"));
+    0..count.map_or(3, |count| count.parse().expect("a number of seeds"))
 }
 
 #[test]

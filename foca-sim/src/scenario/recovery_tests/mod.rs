@@ -212,10 +212,10 @@ fn largest_cluster_recovers_on_the_slowest_uplinks() {
     }
 }
 
-/// `FOCA_RECOVERY_SEEDS` draws more cases than the gate has time for.
+/// `FOCA_SEEDS` draws more cases than the gate has time for.
 #[test]
 fn random_clusters_recover() {
-    let seeds = std::env::var("FOCA_RECOVERY_SEEDS").map_or(8, |n| n.parse().expect("a number"));
+    let seeds = std::env::var("FOCA_SEEDS").map_or(8, |n| n.parse().expect("a number"));
     for seed in 0..seeds {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let mut pick = |choices: &[u64]| choices[random.next_u32() as usize % choices.len()];

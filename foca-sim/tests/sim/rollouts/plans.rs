@@ -181,9 +181,9 @@ impl Plan {
     }
 }
 
-/// Runs a rollout in every combination. `FOCA_ROLLOUT_RUNS` repeats that with more random seeds.
+/// Runs a rollout in every combination. `FOCA_SEEDS` repeats that with more random seeds.
 fn check(rollout: Rollout) {
-    let runs = std::env::var("FOCA_ROLLOUT_RUNS").map_or(1, |runs| runs.parse().expect("a number"));
+    let runs = std::env::var("FOCA_SEEDS").map_or(1, |runs| runs.parse().expect("a number"));
     let mut failures = Vec::new();
     for (size, runs) in [(3, 4 * runs), (20, runs)] {
         for seeds in [Seeds::Hosts(1), Seeds::Hosts(3), Seeds::Name] {
