@@ -2,6 +2,7 @@
 //! Servers that share one seed name, in namespaces with their own host names.
 #![cfg(target_os = "linux")]
 
+use std::io::Write as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{env, fs, io, thread};
@@ -18,6 +19,8 @@ fn is_isolated() -> bool {
         return true;
     }
 
+    let thread = thread::current();
+    let name = thread.name().expect("a test");
     let unshare = || {
         let mut command = Command::new("unshare");
         command.args(["--net", "--mount"]).env("IN_NAMESPACES", "1");
@@ -27,13 +30,14 @@ fn is_isolated() -> bool {
     if !probe.is_ok_and(|output| output.status.success()) {
         let reason = "needs root, `unshare` and `ip`";
         assert!(env::var_os("FOCA_TEST_NAMESPACES").is_none(), "{reason}");
-        eprintln!("skipped: {reason}");
+        // Written directly, because the test runner hides what `eprintln!` prints.
+        let _ = writeln!(io::stderr(), "skipped: {name} {reason}");
         return false;
     }
 
     let mut test = unshare();
     test.arg(env::current_exe().expect("a path"));
-    test.args(["--exact", thread::current().name().expect("a test")]);
+    test.args(["--exact", name]);
     let output = test.output().expect("it starts");
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(report.contains("ok. 1 passed"), "{report}");

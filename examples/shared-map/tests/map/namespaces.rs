@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The service with mounts and host names of its own.
 
+use std::io::{self, Write as _};
 use std::process::{Command, Stdio};
 use std::{env, fs, thread};
 
@@ -13,6 +14,8 @@ fn is_isolated() -> bool {
         return true;
     }
 
+    let thread = thread::current();
+    let name = thread.name().expect("a test");
     let unshare = || {
         let mut command = Command::new("unshare");
         command.args(["--net", "--mount"]).env("IN_NAMESPACES", "1");
@@ -22,13 +25,14 @@ fn is_isolated() -> bool {
     if !probe.is_ok_and(|output| output.status.success()) {
         let reason = "needs root, `unshare` and `ip`";
         assert!(env::var_os("FOCA_TEST_NAMESPACES").is_none(), "{reason}");
-        eprintln!("skipped: {reason}");
+        // Written directly, because the test runner hides what `eprintln!` prints.
+        let _ = writeln!(io::stderr(), "skipped: {name} {reason}");
         return false;
     }
 
     let mut test = unshare();
     test.arg(env::current_exe().expect("a path"));
-    test.args(["--exact", thread::current().name().expect("a test")]);
+    test.args(["--exact", name]);
     let output = test.output().expect("it starts");
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(report.contains("ok. 1 passed"), "{report}");
