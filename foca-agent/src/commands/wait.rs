@@ -71,7 +71,6 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
         agent = agent.with_timeout(time_left(options, start));
     }
 
-    // Without arguments, wait for readiness. A leading number is the count of members.
     let (count, args) = match options.selectors.split_first() {
         None => return Ok(agent.info()?.not_ready),
         Some((first, rest)) => match first.parse() {

@@ -46,7 +46,7 @@ impl Addresses {
             }
         }
 
-        // The bind address can depend on the seeds, and tells which of them are this agent.
+        // Choose the bind address from all seeds. Only then can we skip those that name this agent.
         let inner = inner.seed_names(&srv_seeds);
         let with_seeds = |seeds: &[Seed]| inner.clone().seeds(seeds.iter().map(Seed::to_string));
         let local = with_seeds(&seeds).and_then(|all| all.bind_addr());

@@ -40,8 +40,8 @@ impl<T: Types> Machine<T> {
         };
         self.schedule_gossip(now + every);
 
-        // A round with nothing to send is the last, so that an idle member wakes only for its
-        // probes.
+        // Stop when no update needs a round, so that an idle member wakes only for its probes.
+        // Updates that can wait are piggybacked on those.
         if !needs_gossip_round {
             return self.schedule.stop(Timer::Gossip);
         }

@@ -62,7 +62,6 @@ pub(crate) fn extension(bytes: &[u8]) {
             meta.handle_extension(now, &mut foca);
         }
 
-        // No payload may cause an endless stream of responses.
         let responses = std::iter::from_fn(|| meta.poll_transmit(now, &mut foca, &mut out));
         assert!(responses.take(RESPONSES_MAX).count() < RESPONSES_MAX);
         if let Some(next) = meta.poll_timeout() {

@@ -7,10 +7,16 @@ use crate::check::bad_datagrams::{put_identity, put_varint};
 use crate::check::identity::Id;
 use crate::check::wire::{HEADER_BYTES, TRAILER_BYTES, take_identity, take_varint};
 
+const PING: u8 = 0;
 pub(super) const ACK: u8 = 1;
 pub(super) const PING_REQ: u8 = 2;
+const FORWARDED_ACK: u8 = 5;
 pub(super) const ANNOUNCE: u8 = 6;
+const FEED: u8 = 7;
+const GOSSIP: u8 = 8;
+const BROADCAST: u8 = 9;
 pub(super) const TURN_UNDEAD: u8 = 10;
+const CHALLENGE: u8 = 11;
 pub(super) const COMPARE: u8 = 12;
 pub(super) const DIFFERENCES: u8 = 13;
 
@@ -48,7 +54,6 @@ impl Packet {
         let source = take_identity(&mut input)?;
         let incarnation = take_varint(&mut input)?;
 
-        // The rest of the header is kept as bytes, in `middle`.
         let behind = input;
         match kind {
             ANNOUNCE => {
@@ -59,19 +64,19 @@ impl Packet {
             }
         }
         let words = match kind {
-            8 | 9 => 0,
-            ANNOUNCE | 11..=13 => 2,
+            GOSSIP | BROADCAST => 0,
+            ANNOUNCE | CHALLENGE | COMPARE | DIFFERENCES => 2,
             _ => 1,
         };
         input = input.get(4 * words..)?;
         let third = match kind {
-            PING_REQ..6 => Some(take_identity(&mut input)?),
+            PING_REQ..=FORWARDED_ACK => Some(take_identity(&mut input)?),
             _ => None,
         };
         let middle = behind[..behind.len() - input.len()].to_vec();
 
         let mut members = vec![];
-        if matches!(kind, 0..=5 | 7 | 8 | TURN_UNDEAD) && !input.is_empty() {
+        if matches!(kind, PING..=FORWARDED_ACK | FEED | GOSSIP | TURN_UNDEAD) && !input.is_empty() {
             let (count, rest) = input.split_first_chunk()?;
             input = rest;
             for _ in 0..u16::from_be_bytes(*count) {
