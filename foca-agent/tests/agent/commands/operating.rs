@@ -3,13 +3,13 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::UdpSocket;
 use std::os::unix::net::UnixListener;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{env, fs, process, thread};
 
 use serde_json::Value;
 
 use crate::support::client::{TestCluster, cli, cli_output};
-use crate::support::harness::{TIMEOUT, directory, wait_until};
+use crate::support::harness::{Agent, TIMEOUT, directory, wait_until};
 use crate::support::http::get;
 
 /// Returns the sorted first words of the lines that a successful command prints.
@@ -24,12 +24,12 @@ fn names(agent: &Path, line: &str) -> String {
     names.join(" ")
 }
 
-#[test]
-fn members_join_are_found_and_leave() {
-    let cluster = TestCluster::new("operating");
+/// Starts db1, web1 and old~cache without seeds, and connects them with `join`.
+fn join_three(cluster: &TestCluster) -> [(Agent, PathBuf); 3] {
     let (db, socket) = cluster.start("db1", &["--tag", "role=db"]);
     let (web, web_socket) = cluster.start("web1", &["--tag", "role=web"]);
-    let (cache, _) = cluster.start("old~cache", &["--tag", "role=cache"]);
+    let (cache, cache_socket) = cluster.start("old~cache", &["--tag", "role=cache"]);
+
     let join = format!("join {} {} {}", web.addr, cache.addr, db.addr);
     let joined = format!(
         "{}: joined\n{}: joined\n{}: this agent itself\n",
@@ -37,6 +37,24 @@ fn members_join_are_found_and_leave() {
     );
     assert_eq!(cli(&socket, &join), (0, joined));
     assert_eq!(cli(&socket, "wait 3 role~* --timeout 20s").0, 0);
+    [(db, socket), (web, web_socket), (cache, cache_socket)]
+}
+
+/// Makes web1 run `leave`. Returns db1 and old~cache, once db1 has noticed.
+fn after_a_leave(cluster: &TestCluster) -> [(Agent, PathBuf); 2] {
+    let [db, (web, web_socket), cache] = join_three(cluster);
+    let (code, text) = cli(&web_socket, "leave");
+    assert!(code == 0 && text.starts_with("left the cluster"), "{text}");
+    assert!(!web_socket.exists());
+    assert_eq!(web.wait_for_exit(TIMEOUT).0, Some(0));
+    db.0.wait_for_file(&[db.0.addr, cache.0.addr]);
+    [db, cache]
+}
+
+#[test]
+fn filters_select_members() {
+    let cluster = TestCluster::new("operating");
+    let [(_db, socket), _web, _cache] = join_three(&cluster);
 
     assert_eq!(names(&socket, "members role~web,db"), "db1 web1");
     assert_eq!(names(&socket, "members name!~*1"), "old~cache");
@@ -44,6 +62,7 @@ fn members_join_are_found_and_leave() {
     assert_eq!(names(&socket, "query load name~w* --dry-run"), "web1");
     assert_eq!(names(&socket, "members role=db --state down"), "");
     assert_eq!(cli(&socket, "members role=none --state down").0, 11);
+
     for command in ["log", "wait 1 --timeout 1s"] {
         let (_, _, message) = cli_output(&socket, &format!("{command} role=web,db"));
         assert!(message.contains("\"role~web,db\""), "{message}");
@@ -55,14 +74,25 @@ fn members_join_are_found_and_leave() {
             "{message}"
         );
     }
+}
 
-    let (code, text) = cli(&web_socket, "leave");
-    assert!(code == 0 && text.starts_with("left the cluster"), "{text}");
-    assert!(!web_socket.exists());
-    assert_eq!(web.wait_for_exit(TIMEOUT).0, Some(0));
-    db.wait_for_file(&[db.addr, cache.addr]);
+#[test]
+fn member_that_left_is_found_by_its_state() {
+    let cluster = TestCluster::new("left-members");
+    let [(_db, socket), _cache] = after_a_leave(&cluster);
+
     assert_eq!(names(&socket, "members --state down,left"), "web1");
     assert_eq!(names(&socket, "members --state failed,leave"), "web1");
+    let list: Value =
+        serde_json::from_str(&cli(&socket, "members --state left --json").1).expect("JSON");
+    assert_eq!(list["members"].as_array().map(Vec::len), Some(1));
+}
+
+#[test]
+fn log_is_filtered_by_type() {
+    let cluster = TestCluster::new("left-log");
+    let [(_db, socket), _cache] = after_a_leave(&cluster);
+
     assert_eq!(
         cli(&socket, "log --type join"),
         cli(&socket, "log --type up")
@@ -72,16 +102,20 @@ fn members_join_are_found_and_leave() {
             .2
             .contains("`--type down`")
     );
-    let (_, _, warning) = cli_output(&socket, "keys");
-    assert!(warning.contains("before they return: web1\n"), "{warning}");
-    let list: Value =
-        serde_json::from_str(&cli(&socket, "members --state left --json").1).expect("JSON");
-    assert_eq!(list["members"].as_array().map(Vec::len), Some(1));
     let (_, log) = cli(&socket, "log --type down,left");
     assert!(
         log.lines().count() == 1 && log.contains(" left       web1 "),
         "{log}"
     );
+}
+
+#[test]
+fn keys_warns_about_a_member_that_left() {
+    let cluster = TestCluster::new("left-keys");
+    let [(_db, socket), _cache] = after_a_leave(&cluster);
+
+    let (_, _, warning) = cli_output(&socket, "keys");
+    assert!(warning.contains("before they return: web1\n"), "{warning}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
@@ -10,18 +10,25 @@ use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
 use crate::support::client::{TestCluster, cli, cli_output};
 use crate::support::harness::{Agent, TIMEOUT, directory, wait_until};
 
+/// Starts db1, web1 and web2, and waits until they know each other.
+fn start_three(cluster: &TestCluster) -> [(Agent, PathBuf); 3] {
+    let db = cluster.start("db1", &["--tag", "role=db"]);
+    let web = ["--tag", "role=web", "-a", &db.0.addr.to_string()];
+    let [web1, web2] = ["web1", "web2"].map(|name| cluster.start(name, &web));
+
+    for (_, socket) in [&db, &web1] {
+        let done = (0, String::new());
+        assert_eq!(cli(socket, "wait 3 --timeout 20s"), done);
+        assert_eq!(cli(socket, "wait 2 role=web --timeout 20s"), done);
+    }
+    wait_for_identical_views(&db.1);
+    [db, web1, web2]
+}
+
 #[test]
 fn members_respond_to_queries() {
     let cluster = TestCluster::new("questions");
-    let (a, a_socket) = cluster.start("db1", &["--tag", "role=db"]);
-    let web = ["--tag", "role=web", "-a", &a.addr.to_string()];
-    let [(b, b_socket), (mut c, c_socket)] = ["web1", "web2"].map(|name| cluster.start(name, &web));
-    for agent in [&a_socket, &b_socket] {
-        let done = (0, String::new());
-        assert_eq!(cli(agent, "wait 3 --timeout 20s"), done);
-        assert_eq!(cli(agent, "wait 2 role=web --timeout 20s"), done);
-    }
-    wait_for_identical_views(&a_socket);
+    let [_a, (_b, b_socket), _c] = start_three(&cluster);
 
     let (code, responses, error) = cli_output(&b_socket, "query load role=web");
     assert_eq!(code, 1);
@@ -31,6 +38,7 @@ fn members_respond_to_queries() {
     let unhandled = ["web1", "web2"]
         .map(|line| format!("{line}: no answer: no handler for query load, or it was dropped"));
     assert_eq!(responses, unhandled);
+
     let unknown = "error: no member has such tags\n".to_owned();
     assert_eq!(cli(&b_socket, "query load role=wbe"), (11, unknown));
     assert_eq!(
@@ -42,10 +50,12 @@ fn members_respond_to_queries() {
         let (code, message) = cli(&b_socket, &format!("query load --timeout {time}"));
         assert!(code == 1 && message.contains("at most"), "{message}");
     }
+}
 
-    check_events_in_history(&a_socket, &b_socket);
-
-    check_stall_is_reported([("db1", &a_socket), ("web1", &b_socket)], (&c, &c_socket));
+#[test]
+fn ping_names_the_member_that_does_not_respond() {
+    let cluster = TestCluster::new("ping-stopped");
+    let [(_a, a_socket), _b, (c, _)] = start_three(&cluster);
 
     c.signal("STOP");
     let (code, responses, error) = cli_output(&a_socket, "ping role=web");
@@ -54,8 +64,14 @@ fn members_respond_to_queries() {
     let last = responses.lines().last();
     let is_named = |line| ["web2: no answer in 3s", "web2: down"].contains(&line);
     assert!(last.is_some_and(is_named), "{responses}");
+}
 
-    check_agent_exit_fails_the_query(&cluster, &a);
+#[test]
+fn departed_member_is_forgotten_by_all() {
+    let cluster = TestCluster::new("forget-departed");
+    let [(a, a_socket), (b, b_socket), (mut c, _)] = start_three(&cluster);
+    let (code, message) = cli(&a_socket, "forget web2");
+    assert!(code == 1 && message.contains("web2 is active"), "{message}");
 
     c.kill();
     for agent in [&a, &b] {
@@ -67,6 +83,7 @@ fn members_respond_to_queries() {
         code == 1 && message.contains("`foca-agent forget web2` alone"),
         "{message}"
     );
+
     let done = (0, String::new(), format!("forgot {} (web2)\n", c.addr));
     assert_eq!(cli_output(&a_socket, "forget web2"), done);
     assert_eq!(cli(&a_socket, "members web2").0, 11);
@@ -74,26 +91,32 @@ fn members_respond_to_queries() {
     assert_eq!(cli(&b_socket, "members web2").0, 11);
 }
 
-fn check_events_in_history(a_socket: &Path, b_socket: &Path) {
-    assert_eq!(cli(a_socket, "event deploy v2"), (0, String::new()));
+#[test]
+fn user_event_is_in_the_history_of_a_peer() {
+    let cluster = TestCluster::new("event-history");
+    let [(_a, a_socket), (_b, b_socket), _c] = start_three(&cluster);
+
+    assert_eq!(cli(&a_socket, "event deploy v2"), (0, String::new()));
     wait_until(TIMEOUT, "the peer receives the event", || {
-        let (_, log) = cli(b_socket, "log --since 1h db1");
+        let (_, log) = cli(&b_socket, "log --since 1h db1");
         let line = log.lines().find(|line| line.contains("  user  "))?;
         assert!(line.ends_with("  deploy v2"), "{log}");
         Some(())
     });
-    let (code, message) = cli(a_socket, "event _forget web2");
+
+    let (code, message) = cli(&a_socket, "event _forget web2");
     assert!(
         code == 1 && message.contains("_forget is reserved"),
         "{message}"
     );
-    let (code, message) = cli(a_socket, "forget web2");
-    assert!(code == 1 && message.contains("web2 is active"), "{message}");
 }
 
-/// Stalls a member for seven seconds, and checks that it reports the stall and its peers report
-/// probe failures.
-fn check_stall_is_reported(others: [(&str, &Path); 2], (stopped, itself): (&Agent, &Path)) {
+#[test]
+fn stall_is_reported_by_the_member_and_its_peers() {
+    let cluster = TestCluster::new("stall-reported");
+    let [(_a, a_socket), (_b, b_socket), (stopped, itself)] = start_three(&cluster);
+    let others = [("db1", &a_socket), ("web1", &b_socket)];
+
     let start = Instant::now();
     stopped.signal("STOP");
     std::thread::sleep(Duration::from_secs(7));
@@ -109,9 +132,10 @@ fn check_stall_is_reported(others: [(&str, &Path); 2], (stopped, itself): (&Agen
         Some(())
     });
     wait_until(TIMEOUT, "the stall is in the history", || {
-        let (_, log) = cli(itself, "log --since 1h");
+        let (_, log) = cli(&itself, "log --since 1h");
         log.contains("its process was stalled for ").then_some(())
     });
+
     let [(_, agent), _] = others;
     assert_eq!(cli(agent, "wait 3 --timeout 20s").0, 0);
     wait_for_identical_views(agent);
@@ -131,10 +155,13 @@ fn check_stall_is_reported(others: [(&str, &Path); 2], (stopped, itself): (&Agen
     }
 }
 
-/// Checks that a command fails if its agent dies before the response arrives.
-fn check_agent_exit_fails_the_query(cluster: &TestCluster, seed: &Agent) {
+#[test]
+fn command_fails_if_its_agent_dies_before_the_response() {
+    let cluster = TestCluster::new("agent-dies");
+    let (seed, _) = cluster.start("db1", &[]);
     let (mut asked, asked_socket) = cluster.start("db2", &["-a", &seed.addr.to_string()]);
     assert_eq!(cli(&asked_socket, "wait 2 --timeout 20s").0, 0);
+
     seed.signal("STOP");
     let (code, _) = std::thread::scope(|scope| {
         let client_run = scope.spawn(|| cli(&asked_socket, &format!("ping {}", seed.addr)));
@@ -142,7 +169,6 @@ fn check_agent_exit_fails_the_query(cluster: &TestCluster, seed: &Agent) {
         asked.kill();
         client_run.join().expect("no panic")
     });
-    seed.signal("CONT");
     assert_eq!(code, 10);
 }
 
