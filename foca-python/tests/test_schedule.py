@@ -1,6 +1,7 @@
 """The decisions of ``Election.every``, against a fake clock and a model of the election."""
 
 import os
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import pairwise
@@ -51,7 +52,9 @@ class Host:
         self.latency = cluster.random.uniform(0, 0.1)
         self.schedule = Schedule()
         wall = cluster.now + self.offset
-        self.schedule.jobs = [Job("job", spec.period, spec.timeout, wall) for spec in cluster.specs]
+        self.schedule.jobs = [
+            Job(f"every-{spec.period}", spec.period, spec.timeout, wall) for spec in cluster.specs
+        ]
         self.ends: dict[Job, float] = {}
         self.left_at = inf
 
@@ -167,6 +170,50 @@ def test_leave_is_bounded_under_any_jobs_and_clock_steps(seed: int) -> None:
         assert len({(record.period, record.tick) for record in own}) == len(own)
 
 
+@pytest.mark.parametrize("seed", SEEDS)
+def test_failing_job_makes_no_other_overlap_or_lose_a_tick_in_silence(
+    seed: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    random = Random(seed)
+    *periods, failing = random.sample([1, 2, 3, 5, 8, 30], random.randint(2, 4))
+    specs = [Spec(failing, random.uniform(0, 1), 2, fails_on=lambda host: True)]
+    for period in periods:
+        duration = period * random.choice([0, 0.5, 0.99, random.uniform(1, 4)])
+        specs.append(Spec(period, duration, timeout=duration + random.uniform(0.2, 10)))
+    cluster = Cluster(*specs, seed=seed, skew=0.25)
+    cluster.run_until(300)
+
+    # A term ends at most twice the longest timeout after the job has failed for 30 s.
+    starts = [0, *(time for time, _ in cluster.handovers[1:]), cluster.now]
+    term_max = HANDOVER_DELAY + 30 + failing + 2 * max(spec.timeout for spec in specs) + 2
+    assert all(later - earlier <= term_max for earlier, later in pairwise(starts))
+
+    for period in periods:
+        runs = [record for record in cluster.records if record.period == period]
+        assert all(earlier.end <= later.start for earlier, later in pairwise(runs))
+
+        ticks = cluster.ticks(period)
+        assert len(set(ticks)) == len(ticks)
+        logged = re.findall(rf"job every-{period} skipped tick (\d+)", caplog.text)
+        lost = set(range(period, 295 - period, period)) - set(ticks)
+        assert lost <= {int(tick) - EPOCH for tick in logged}
+
+
+def test_step_down_waits_for_a_slow_run_while_other_jobs_tick() -> None:
+    slow, failing = Spec(10, duration=95, timeout=600), Spec(30, fails_on=lambda host: True)
+    cluster = Cluster(Spec(1), slow, failing)
+    cluster.run_until(115)
+    assert [time for time, _ in cluster.handovers[1:]] == [pytest.approx(105.5, abs=0.6)]
+    assert cluster.ticks(1)[:114] == list(range(1, 115))
+
+
+def test_job_that_recovers_meanwhile_cancels_the_step_down() -> None:
+    failing = Spec(30, fails_on=lambda host: cluster.now < 40)
+    cluster: Cluster = Cluster(Spec(10, duration=95, timeout=600), failing)
+    cluster.run_until(200)
+    assert len(cluster.handovers) == 1
+
+
 def test_other_jobs_tick_while_a_leave_waits() -> None:
     cluster = Cluster(Spec(1), Spec(20, duration=9))
     cluster.run_until(21)
@@ -245,6 +292,29 @@ def test_clock_step(
     cluster.run_until(9.5)
     assert cluster.ticks(2) == [2, 4, *ticks]
     assert warning in caplog.text
+
+
+@pytest.mark.parametrize(("period", "duration"), [(2, 0), (2, 1.5), (300, 0)])
+def test_leader_whose_clock_went_back_steps_down(
+    period: int, duration: float, caplog: pytest.LogCaptureFixture
+) -> None:
+    cluster = Cluster(Spec(period, duration))
+    cluster.run_until(200.5)
+    cluster.line[0].offset -= 100
+    cluster.run_until(309.5)
+    assert cluster.ticks(period) == list(range(period, 309, period))
+    assert {record.host for record in cluster.records if record.tick > 200} == {"1"}
+    assert caplog.text.count("the clock went back by") == caplog.text.count("steps down") == 1
+
+
+def test_each_leader_steps_down_once_if_all_clocks_went_back() -> None:
+    cluster = Cluster(Spec(2))
+    cluster.run_until(5)
+    for host in cluster.line:
+        host.offset -= 100
+    cluster.run_until(111)
+    assert [host.name for _, host in cluster.handovers] == ["0", "1", "2", "0"]
+    assert cluster.ticks(2) == [2, 4, 6, 8, 10]
 
 
 def test_small_step_back_does_not_repeat_a_daily_job() -> None:

@@ -99,7 +99,8 @@ class BaseElection:
     def step_down(self) -> None:
         """Move this node behind all other candidates in every election, so that another leads.
 
-        On a node with jobs this takes effect between two ticks, usually within a second.
+        On a node with jobs this takes effect between two ticks, usually within a second. It does
+        not wait for running jobs.
         """
         if self._node._scheduler.is_active:
             self._node._scheduler.step_down()
@@ -120,7 +121,9 @@ class BaseElection:
         store the tick under a unique key in the job's transaction.
 
         A failed run is logged and not retried. The leader steps down once the failed periods add up
-        to 30 s. Losing the leadership does not stop a run.
+        to 30 s, or if its clock goes back by over 30 s. It first waits until no job is running, for
+        at most twice the longest ``timeout``, and skips a tick whose run might end later. Losing
+        the leadership does not stop a run.
 
         Leaving waits until no job is running, and the jobs keep ticking meanwhile. That takes at
         most twice the longest ``timeout`` plus 2 s, and then the timeout of ``leave`` starts. The

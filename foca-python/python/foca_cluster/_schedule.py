@@ -22,7 +22,7 @@ from typing import NamedTuple
 _log = logging.getLogger("foca_cluster")
 
 LATE_MAX = 30
-"""Seconds after a tick for which its run may still start."""
+"""Seconds after a tick for which its run may still start, and by which a clock may go back."""
 
 CONFIRM_AFTER = 0.5
 """Seconds for which a follower must see one leader before it leaves a tick to that leader."""
@@ -73,7 +73,9 @@ class Job:
         self.pending: deque[Tick] = deque()
         self.skipped = 0
         self.keeps_failing = False
+        self.clock_went_back = False
         self._latest = int(wall) // period * period
+        self._wall_max = wall
         self._leader_since = -inf
         self._hold_until = -inf
         self._failing_since = inf
@@ -83,8 +85,10 @@ class Job:
         """Advance to the current time and leader."""
         if leader != self.leader:
             self.leader, self._leader_since = leader, now
+            self.clock_went_back = False
             self._reset_failures()
         self._follow_clock(now, wall)
+        self._check_clock(wall)
         self._check_run(now)
 
         if leader is not None and leader != ME:
@@ -127,10 +131,10 @@ class Job:
         """Return whether a successor would run exactly the ticks that this member has not."""
         return now >= self._hold_until and not self._owes_tick(now)
 
-    def skip_owed(self, now: float) -> None:
+    def skip_owed(self, now: float, reason: str) -> None:
         """Give up the ticks that keep this member from handing over."""
         while self._owes_tick(now):
-            self._skip("this member is leaving")
+            self._skip(reason)
 
     def _owes_tick(self, now: float) -> bool:
         if self.leader != ME or not self.pending:
@@ -157,6 +161,16 @@ class Job:
             _log.warning(message, self.name, missed, tick)
         self._latest = tick
         self.pending.append(Tick(tick, now - (wall - tick)))
+
+    def _check_clock(self, wall: float) -> None:
+        self._wall_max = max(self._wall_max, wall)
+        if self.leader == ME and self._wall_max - wall > LATE_MAX:
+            message = "job %s has its next tick here in %d s: the clock went back by %d s"
+            wait = self._latest + self.period - wall
+            _log.warning(message, self.name, wait, self._wall_max - wall)
+            # A successor may have a better clock. Once is enough, because all may have gone back.
+            self.clock_went_back = True
+            self._wall_max = wall
 
     def _check_run(self, now: float) -> None:
         if not (run := self.run):
@@ -204,12 +218,13 @@ class Schedule:
         self.jobs: list[Job] = []
         self._wants_step_down = False
         self._leave_deadline: float | None = None
+        self._unfit_since = inf
         self._has_stopped = False
 
     @property
     def is_idle(self) -> bool:
         """Whether there is nothing to decide before the next tick."""
-        is_busy = any(job.pending or job.run or job.keeps_failing for job in self.jobs)
+        is_busy = any(job.pending or job.run for job in self.jobs) or self._unfit_since < inf
         return not is_busy and not self._wants_step_down and self._leave_deadline is None
 
     @property
@@ -237,7 +252,16 @@ class Schedule:
         is_overdue = self._leave_deadline is not None and now >= self._leave_deadline
         if is_overdue:
             for job in self.jobs:
-                job.skip_owed(now)
+                job.skip_owed(now, "this member is leaving")
+
+        # A member that stays could overlap with its successor again and again, so it always waits
+        # for its runs. To keep the bound of a leave, it starts none that might end after that.
+        problem = self._problem()
+        self._unfit_since = min(self._unfit_since, now) if problem else inf
+        time_left = self._unfit_since + 2 * self.longest_timeout - now
+        for job in self.jobs:
+            if job.timeout > time_left:
+                job.skip_owed(now, "this member is stepping down")
 
         if all(job.can_hand_over(now) for job in self.jobs):
             if is_overdue or (self._leave_deadline is not None and not is_running):
@@ -246,11 +270,19 @@ class Schedule:
                 may_lead = any(job.leader in (ME, None) for job in self.jobs)
                 return Decision(step_down=may_lead, may_leave=not is_running)
 
-            failing = ", ".join(job.name for job in self.jobs if job.keeps_failing)
-            if failing:
-                _log.warning("this member steps down, because a job keeps failing: %s", failing)
-            if failing or self._wants_step_down:
+            is_unfit = problem is not None and not is_running
+            if is_unfit:
+                _log.warning("this member steps down, because %s", problem)
+            if is_unfit or self._wants_step_down:
                 self._wants_step_down = False
                 return Decision(step_down=True)
 
-        return Decision([(job, run) for job in self.jobs if (run := job.start(now))])
+        startable = (job for job in self.jobs if job.timeout <= time_left)
+        return Decision([(job, run) for job in startable if (run := job.start(now))])
+
+    def _problem(self) -> str | None:
+        """Return why another member would be a better leader, if there is a reason."""
+        if any(job.clock_went_back for job in self.jobs):
+            return "its clock went back"
+        failing = ", ".join(job.name for job in self.jobs if job.keeps_failing)
+        return f"a job keeps failing: {failing}" if failing else None
