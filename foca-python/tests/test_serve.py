@@ -8,7 +8,7 @@ from collections.abc import Callable
 import foca_cluster
 import pytest
 from conftest import Program
-from foca_cluster import Query, _server, blocking
+from foca_cluster import Query, _overload, _server, blocking
 
 ANY = "127.0.0.1:0"
 
@@ -98,6 +98,42 @@ def test_hung_threads_are_limited_and_reported(
             assert await responses == [b""] * 9
 
     asyncio.run(asyncio.wait_for(main(), 60))
+
+
+def test_overload_refuses_only_queries_that_wait_and_warns_once(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(_server, "CALLS_MAX", 1)
+    # Any call now predicts that the next one with its name will be late.
+    monkeypatch.setattr(_overload, "TIME_MARGIN", 1e9)
+    monkeypatch.setattr(_overload, "OVERLOAD_LASTS", 600)
+
+    async def handler(query: Query) -> None:
+        await asyncio.sleep(float(query.payload))
+
+    async def main() -> None:
+        async with foca_cluster.join(ANY) as node:
+            node.serve(handler)
+
+            async def send(*queries: tuple[str, float, float]) -> list[str]:
+                calls = (node.query(node.addr, name, str(s), limit) for name, s, limit in queries)
+                return list(map(str, await asyncio.gather(*calls, return_exceptions=True)))
+
+            assert await send(*[("a", 0.05, 60)] * 3) == ["b''"] * 3
+            # On a busy machine a query can time out before it is read.
+            while not node.stats()["serve_refused"]:
+                await send(("b", 0.1, 60), ("c", 60, 0.5), ("d", 60, 1), ("a", 0, 60))
+
+            refused = node.stats()["serve_refused"]
+            results = await send(("e", 0.5, 60), ("a", 0, 60), ("a", 0, 60), ("f", 0, 60))
+            assert ["overloaded" in result for result in results] == [False, True, True, False]
+            assert node.stats()["serve_refused"] == refused + 2
+            await asyncio.sleep(0.5)
+            assert await send(("a", 0, 60)) == ["b''"]
+
+    asyncio.run(asyncio.wait_for(main(), 60))
+    assert caplog.text.count("refusing queries") == caplog.text.count("timed out") == 1
+    assert "Traceback" not in caplog.text
 
 
 def test_threads_start_at_setup_and_end_with_the_node() -> None:

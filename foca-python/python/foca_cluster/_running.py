@@ -347,6 +347,9 @@ class RunningNode:
         An async function is cancelled at the query's timeout. It runs in the current event loop,
         or with ``blocking`` in a new one for each call.
 
+        In an overload, a query that has waited is refused if it has too little time left, judging
+        by recent calls with its name. Its sender gets ``UnansweredError``.
+
         Raises:
             TypeError: if ``handler`` does not take one argument, or is async under gevent.
             EndedError: if the node has stopped.
@@ -370,9 +373,10 @@ class RunningNode:
         """Return all counters by name.
 
         ``Election.every`` adds ``job_ticks_skipped``. ``serve`` adds ``serve_saturated``, which
-        counts how often all its threads were busy. ``prometheus`` has neither.
+        counts how often all its threads were busy, and ``serve_refused``, which counts the queries
+        that it refused in an overload. ``prometheus`` has none of them.
         """
-        served = {"serve_saturated": self._server.saturated} if self._server else {}
+        served = self._server.stats() if self._server else {}
         return {**dict(self._native.stats()), **self._scheduler.stats(), **served}
 
     def __repr__(self) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import queue
 import threading
@@ -11,6 +12,7 @@ from contextlib import suppress
 from . import _native
 from ._callback import Callback, forward_exit, start_thread
 from ._messages import WARNING_INTERVAL
+from ._overload import Overload
 from ._waiting import wait
 
 _log = logging.getLogger("foca_cluster")
@@ -27,12 +29,15 @@ class Server:
 
     def __init__(self, native: _native.Node, handler: Callback, keep_alive: object) -> None:
         self.handler = handler
-        self.saturated = 0
-        """How often all threads were busy."""
+        self._saturated = 0
+        self._refused = 0
         self._native = native
         self._free = threading.Semaphore(CALLS_MAX)
-        self._accepted: queue.SimpleQueue[_native.Query | None] = queue.SimpleQueue()
-        self._next_warning = time.monotonic()
+        self._accepted: queue.SimpleQueue[tuple[_native.Query, bool] | None] = queue.SimpleQueue()
+        """Each query, and whether it waited for a thread."""
+        self._has_backlog = False
+        self._overload = Overload()
+        self._next_warnings: dict[str, float] = {}
 
         queries = self._native.queries()
         try:
@@ -43,42 +48,63 @@ class Server:
             self._accepted.put(None)
             raise
 
+    def stats(self) -> dict[str, int]:
+        """Return the counters."""
+        return {"serve_saturated": self._saturated, "serve_refused": self._refused}
+
     def _accept(self, queries: _native.Queries, _keep_alive: object) -> None:
         """Read a query only when a thread is free, because the node's queue is fair to callers."""
         try:
             with suppress(_native.EndedError):
-                while self._reserve_thread() and (received := wait(queries)):
-                    self._accepted.put(received.pop())
+                while self._reserve_thread() and (query := self._next_query(queries)):
+                    self._accepted.put((query, self._has_backlog))
         finally:
             self._accepted.put(None)
+
+    def _next_query(self, queries: _native.Queries) -> _native.Query | None:
+        """Wait for a query that is not refused. Return ``None`` if the node stops first."""
+        while self._has_backlog and (received := wait(queries, 0)):
+            query = received.pop()
+            if not self._overload.refuses(time.monotonic(), query):
+                return query
+            self._refused += 1
+            self._warn("refusing queries such as %r, because all threads are busy", query.name)
+            query.fail("the member is overloaded")
+
+        self._has_backlog = False
+        return next(iter(wait(queries)), None)
 
     def _reserve_thread(self) -> bool:
         """Wait for a free thread. Return ``False`` if the node stops first."""
         if self._free.acquire(blocking=False):
             return True
-        self.saturated += 1
+        self._saturated += 1
+        self._has_backlog = True
 
         while not self._free.acquire(timeout=HUNG_AFTER):
             if self._native.has_ended:
                 return False
-            if time.monotonic() >= self._next_warning:
-                self._next_warning = time.monotonic() + WARNING_INTERVAL
-                _log.warning(
-                    "no query is served, because all %d calls of %s have hung for over %g s: "
-                    "give its blocking calls a timeout",
-                    CALLS_MAX,
-                    self.handler.name,
-                    HUNG_AFTER,
-                )
+            self._warn(
+                "no query is served, because all %d calls of %s have hung for over %g s: "
+                "give its blocking calls a timeout",
+                CALLS_MAX,
+                self.handler.name,
+                HUNG_AFTER,
+            )
         return True
 
     def _work(self) -> None:
-        while query := self._accepted.get():
+        while accepted := self._accepted.get():
+            query, waited = accepted
+            started = time.monotonic()
             try:
                 self._respond(query)
             except BaseException as error:
-                self._fail(query, error)
+                self._fail(query, error, is_late=time.monotonic() - started >= query.timeout)
                 forward_exit(error)
+
+            now = time.monotonic()
+            self._overload.on_call(now, query, now - started, waited=waited)
             self._free.release()
         # Pass the end on to the next thread.
         self._accepted.put(None)
@@ -92,11 +118,14 @@ class Server:
         with suppress(RuntimeError):
             query.respond(response or b"")
 
-    def _fail(self, query: _native.Query, error: BaseException) -> None:
+    def _fail(self, query: _native.Query, error: BaseException, *, is_late: bool) -> None:
         # After the leave, the event loop cancels the remaining calls, which is no fault.
         if self._native.has_ended:
             return
-        _log.error("query %r from %s failed", query.name, query.addr, exc_info=error)
+        if is_late and isinstance(error, asyncio.TimeoutError | TimeoutError):
+            self._warn("query %r from %s timed out, and others may too", query.name, query.addr)
+        else:
+            _log.error("query %r from %s failed", query.name, query.addr, exc_info=error)
 
         # `str` runs the application's code, and can return surrogates, which UTF-8 cannot encode.
         name, message = type(error).__name__, ""
@@ -105,3 +134,9 @@ class Server:
         # The handler may have responded already.
         with suppress(Exception):
             query.fail(f"{name}: {message}" if message else name)
+
+    def _warn(self, message: str, *arguments: object) -> None:
+        """Log a warning, unless the same message was logged within ``WARNING_INTERVAL``."""
+        if (now := time.monotonic()) >= self._next_warnings.get(message, now):
+            self._next_warnings[message] = now + WARNING_INTERVAL
+            _log.warning(message, *arguments)
