@@ -20,7 +20,7 @@ app = Celery("tasks", broker="memory://")
 @app.task
 def report():
     for output in (1, 2):
-        os.write(output, f"task on {node.addr if 'node' in globals() else None}\\n".encode())
+        os.write(output, f"task on {node and node.addr}\\n".encode())
 
 @signals.worker_ready.connect
 def send(**_):
@@ -29,6 +29,7 @@ def send(**_):
 
 JOB_APP = """
 import os, time
+from concurrent.futures import ThreadPoolExecutor
 from celery import Celery
 
 app = Celery("tasks", broker="memory://")
@@ -38,6 +39,8 @@ def job(tick):
     while not os.path.exists("stopping"):
         time.sleep(0.05)
     time.sleep(1.5)
+    # Python refuses this once the interpreter exits.
+    ThreadPoolExecutor().submit(int).result()
     os.write(1, node.query(node.addr, "any", timeout=60))
 
 def join_and_schedule(*args, join=blocking.join, **options):
@@ -102,7 +105,7 @@ def test_no_task_runs_if_join_fails(worker: Callable[[str, str], Program], pool:
     assert program.returncode != 0
 
 
-@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+@pytest.mark.parametrize("pool", POOLS)
 def test_shutdown_waits_for_a_job(worker: Callable[..., Program], pool: str) -> None:
     with blocking.join("127.0.0.1:0", cluster="demo", profile="local") as seed:
         program = worker(pool, seed.addr, JOB_APP)

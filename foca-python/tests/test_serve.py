@@ -4,6 +4,7 @@ import asyncio
 import sys
 import threading
 from collections.abc import Callable
+from typing import Any
 
 import foca_cluster
 import pytest
@@ -134,6 +135,26 @@ def test_overload_refuses_only_queries_that_wait_and_warns_once(
     asyncio.run(asyncio.wait_for(main(), 60))
     assert caplog.text.count("refusing queries") == caplog.text.count("timed out") == 1
     assert "Traceback" not in caplog.text
+
+
+DEFERRED = """
+from typing import TYPE_CHECKING
+if TYPE_CHECKING:
+    from foca_cluster import Query
+
+def handle(query: Query) -> str:
+    return "served"
+"""
+
+
+def test_annotations_may_be_valid_only_for_a_type_checker() -> None:
+    future = "from __future__ import annotations" if sys.version_info < (3, 14) else ""
+    module: dict[str, Any] = {}
+    exec(future + DEFERRED, module)
+    with blocking.join(ANY) as node:
+        node.election(role="worker").every(60, module["handle"], timeout=1)
+        node.serve(module["handle"])
+        assert node.query(node.addr, "any", timeout=60) == b"served"
 
 
 def test_threads_start_at_setup_and_end_with_the_node() -> None:

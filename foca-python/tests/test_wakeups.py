@@ -204,3 +204,17 @@ def test_idle_threads_hold_no_descriptors() -> None:
         assert list(pool.map(query, range(threads))) == [b""] * threads
         responder.join()
         assert open_files() <= before + 8
+
+
+SIGNAL_IN_THREAD = """
+import threading
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
+with join() as node:
+    threading.Timer(0.5, lambda: signal.pthread_kill(threading.get_ident(), signal.SIGTERM)).start()
+    for event in node.events():
+        pass
+"""
+
+
+def test_wait_notices_a_signal_that_another_thread_took(python: Callable[..., Program]) -> None:
+    assert python(SIGNAL_IN_THREAD).wait(timeout=30) == 7

@@ -7,7 +7,6 @@ import inspect
 import sys
 import threading
 from concurrent.futures import wait
-from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from typing import TYPE_CHECKING, Any
 
@@ -67,9 +66,14 @@ class Callback:
 
 def _takes_one_argument(function: Callable[[Any], object]) -> bool:
     try:
-        # Some built-in functions have no signature.
-        with suppress(ValueError):
-            inspect.signature(function, follow_wrapped=False).bind(None)
+        signature = inspect.signature(function, follow_wrapped=False)
+    except Exception:
+        # Some built-in functions have no signature. From Python 3.14 on, this also evaluates the
+        # annotations, which may be valid only for a type checker.
+        return callable(function)
+
+    try:
+        signature.bind(None)
     except TypeError:
         return False
     return True

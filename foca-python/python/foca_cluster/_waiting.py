@@ -12,8 +12,11 @@ from typing import Protocol, TypeVar, overload
 
 from . import _native
 
-POLL_TIMEOUT_MAX = 86_400.0
-"""Longest timeout passed to a single ``poll`` call, in seconds."""
+POLL_TIMEOUT_MAX = 1.0
+"""Longest timeout passed to a single ``poll`` call, in seconds.
+
+Any thread can take a signal, but Python runs its handler only when the main thread wakes up.
+"""
 
 SPARE_QUEUES_MAX = 4
 """How many unused wake queues stay open, so that a loop of waits does not open one each time."""
