@@ -8,8 +8,6 @@ It needs Linux, and moves itself into a new network namespace.
 The output has one line per trial, followed by a summary.
 """
 
-from __future__ import annotations
-
 import argparse
 import collections
 import pathlib
@@ -23,8 +21,8 @@ import time
 
 from harness import (
     FIRST_PORT,
-    ROOT,
     Agent,
+    argument_parser,
     cpu_seconds,
     detect_crash,
     enter_namespace,
@@ -137,9 +135,7 @@ SCENARIOS = {
 
 
 def parse_args() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
+    parser = argument_parser(__doc__)
     parser.add_argument(
         "scenario",
         choices=list(SCENARIOS),
@@ -154,7 +150,6 @@ def parse_args() -> argparse.Namespace:
     )
     parser.add_argument("--profile", default="lan", help="timing profile of the agents")
     parser.add_argument("--tags", action="store_true", help="give each agent two short tags")
-    parser.add_argument("--agent", default=ROOT / "target/release/foca-agent", help="agent binary")
     return parser.parse_args()
 
 

@@ -1,7 +1,5 @@
 """What the benchmarks share: foca and serf agents, clusters of them, and a network namespace."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import datetime
@@ -13,6 +11,7 @@ import pathlib
 import random
 import re
 import secrets
+import shutil
 import signal
 import socket
 import subprocess
@@ -335,6 +334,21 @@ def dropping(match: str) -> Iterator[None]:
         yield
     finally:
         subprocess.run(["nft", f"delete table {table}"], check=True)
+
+
+def argument_parser(description: str | None) -> argparse.ArgumentParser:
+    """Return a parser that has the option `--agent`."""
+    formatter = argparse.RawDescriptionHelpFormatter
+    parser = argparse.ArgumentParser(description=description, formatter_class=formatter)
+    default = str(ROOT / "target/release/foca-agent")
+    parser.add_argument("--agent", default=default, help="agent binary [%(default)s]")
+    return parser
+
+
+def require(parser: argparse.ArgumentParser, *programs: str) -> None:
+    for program in programs:
+        if not shutil.which(program):
+            parser.error(f"cannot find {program}")
 
 
 def format_value(value: float) -> str:

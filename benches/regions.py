@@ -8,8 +8,6 @@
 It needs Linux and /dev/net/tun, moves itself into a new network namespace, and takes five minutes.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import fcntl
@@ -20,7 +18,6 @@ import pathlib
 import random
 import re
 import select
-import shutil
 import socket
 import statistics
 import struct
@@ -36,10 +33,12 @@ from harness import (
     Cluster,
     FocaAgent,
     SerfAgent,
+    argument_parser,
     detect_crash,
     enter_namespace,
     format_value,
     name,
+    require,
     start_cluster,
     wait_until,
 )
@@ -159,16 +158,11 @@ def measure(args: argparse.Namespace, agents: Cluster) -> Samples:
 
 
 def parse_args() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--agent", default=ROOT / "target/release/foca-agent", help="agent binary")
+    parser = argument_parser(__doc__)
     parser.add_argument("--node", default=ROOT / "target/release/stack-node", help="stack-node")
     parser.add_argument("--serf", default="serf", help="serf binary")
     args = parser.parse_args()
-    for program in [args.agent, args.node, args.serf]:
-        if not shutil.which(program):
-            parser.error(f"cannot find {program}")
+    require(parser, args.agent, args.node, args.serf)
     return args
 
 

@@ -10,8 +10,6 @@
 It needs Linux and nft, and moves itself into a new network namespace. Samples go to stderr.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json
@@ -21,7 +19,6 @@ import random
 import resource
 import select
 import shlex
-import shutil
 import signal
 import statistics
 import subprocess
@@ -38,6 +35,7 @@ from harness import (
     Args,
     Cluster,
     FocaAgent,
+    argument_parser,
     cluster,
     cpu_seconds,
     crash_trial,
@@ -50,6 +48,7 @@ from harness import (
     loopback_traffic,
     poll,
     proc_field,
+    require,
     run_trials,
     wait_until,
 )
@@ -405,9 +404,7 @@ def scenario_names(text: str) -> list[str]:
 
 
 def parse_args() -> Args:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
+    parser = argument_parser(__doc__)
 
     def add(flag: str, kind: Callable, default: object, text: str) -> None:
         parser.add_argument(flag, type=kind, default=default, help=f"{text} [%(default)s]")
@@ -422,7 +419,6 @@ def parse_args() -> Args:
     add("--seconds", float, 15, "duration of one CPU sample")
     add("--settle", float, 3, "seconds before a measurement")
     add("--pause", float, 8, "seconds for which agents are paused")
-    add("--agent", str, str(ROOT / "target/release/foca-agent"), "agent binary")
     add("--agent-flags", shlex.split, "", "more flags, as in --agent-flags='--profile wan'")
     add("--node", str, str(ROOT / "target/release/stack-node"), "stack-node binary")
     add("--serf", str, "serf", "serf binary, or none")
@@ -430,9 +426,7 @@ def parse_args() -> Args:
     if min(args.members, args.agents) < 3 or args.runs < 1:
         parser.error("--members and --agents must be at least 3, and --runs at least 1")
     uses_serf = args.serf != "none" and {"restart", "tags", "crash"} & set(args.only)
-    for program in [args.agent, args.node, *([args.serf] if uses_serf else [])]:
-        if not shutil.which(program):
-            parser.error(f"cannot find {program}")
+    require(parser, args.agent, args.node, *([args.serf] if uses_serf else []))
     return args
 
 

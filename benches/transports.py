@@ -9,14 +9,10 @@ It needs Linux and nft, and moves itself into a new network namespace. There, al
 while TCP is measured, except during the rolling switch. Samples are printed to stderr.
 """
 
-from __future__ import annotations
-
-import argparse
 import contextlib
 import os
 import resource
 import secrets
-import shutil
 import socket
 import statistics
 import sys
@@ -24,9 +20,9 @@ import time
 from collections.abc import Iterator
 
 from harness import (
-    ROOT,
     Args,
     FocaAgent,
+    argument_parser,
     cluster,
     crash_trial,
     dropping,
@@ -35,6 +31,7 @@ from harness import (
     log_offsets,
     loopback_traffic,
     poll,
+    require,
     run_trials,
     wait_until,
 )
@@ -136,9 +133,7 @@ SCENARIOS = {scenario.__name__: scenario for scenario in [crash, start, loss, id
 
 
 def parse_args() -> Args:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
+    parser = argument_parser(__doc__)
     names = [*SCENARIOS, "switch"]
     parser.add_argument("--only", nargs="+", choices=names, default=names, help="scenarios")
     for flag, kind, default, text in [
@@ -147,15 +142,12 @@ def parse_args() -> Args:
         ("--runs", int, 9, "number of crashes, and of simultaneous starts"),
         ("--connections", int, 3000, "number of idle or garbage connections"),
         ("--settle", float, 3, "seconds before a measurement"),
-        ("--agent", str, str(ROOT / "target/release/foca-agent"), "agent binary"),
     ]:
         parser.add_argument(flag, type=kind, default=default, help=f"{text} [%(default)s]")
     args = parser.parse_args()
     if args.agents < 3 or args.runs < 1 or args.seconds <= 0:
         parser.error("--agents must be at least 3, and --runs and --seconds positive")
-    for program in [args.agent, "ip", "nft", "unshare"]:
-        if not shutil.which(program):
-            parser.error(f"cannot find {program}")
+    require(parser, args.agent, "ip", "nft", "unshare")
     return args
 
 
