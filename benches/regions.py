@@ -10,14 +10,10 @@ It needs Linux and /dev/net/tun, moves itself into a new network namespace, and 
 
 import argparse
 import contextlib
-import fcntl
-import heapq
 import multiprocessing
-import os
 import pathlib
 import random
 import re
-import select
 import socket
 import statistics
 import struct
@@ -42,6 +38,7 @@ from harness import (
     start_cluster,
     wait_until,
 )
+from relay import Delivery, Lateness, open_tun, relay
 
 AGENTS = 12
 # Round trips in seconds. The region of a process is its port modulo three.
@@ -49,10 +46,6 @@ ROUND_TRIPS = [[0.001, 0.070, 0.150], [0.070, 0.001, 0.250], [0.150, 0.250, 0.00
 # Processes bind the first address and advertise the second, which is routed to the relay.
 NEAR_HOST, FAR_HOST = "10.1.0.1", "10.1.0.2"
 FAR_SEEDS = [seed.replace("127.0.0.1", FAR_HOST) for seed in SEEDS]
-# A relay that sends a packet this much too late shows that the machine is busy.
-LATE_SECONDS = 0.003
-# From linux/if_tun.h.
-TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
 IP_HEADER_BYTES, ICMP_HEADER_BYTES = 20, 8
 
 Samples = Iterator[tuple[str, float]]
@@ -72,32 +65,24 @@ def reflect(packet: bytes) -> tuple[bytes, float]:
     return header + payload, round_trip(*struct.unpack_from("!HH", payload)) / 2
 
 
-class Relay(multiprocessing.get_context("fork").Process):
-    """A process that returns each packet for FAR_HOST after the delay between its two ports."""
+@contextlib.contextmanager
+def relaying(lateness: Lateness) -> Iterator[None]:
+    """Run a process that returns each packet for FAR_HOST after the delay between its ports."""
+    tun = open_tun(f"{NEAR_HOST}/30")
 
-    def __init__(self) -> None:
-        super().__init__(daemon=True)
-        self.packets = multiprocessing.RawValue("q")
-        self.late = multiprocessing.RawValue("q")
-        self.tun = os.open("/dev/net/tun", os.O_RDWR)
-        fcntl.ioctl(self.tun, TUNSETIFF, struct.pack("16sH", b"regions", IFF_TUN | IFF_NO_PI))
-        subprocess.run(["ip", "addr", "add", f"{NEAR_HOST}/30", "dev", "regions"], check=True)
-        subprocess.run(["ip", "link", "set", "regions", "up"], check=True)
+    def route(packet: bytes) -> Delivery | None:
+        if packet[16:20] != socket.inet_aton(FAR_HOST):
+            return None
+        packet, delay = reflect(packet)
+        return Delivery(time.monotonic() + delay, tun, packet)
 
-    def run(self) -> None:
-        queue: list[tuple[float, bytes]] = []
-        while True:
-            timeout = max(queue[0][0] - time.monotonic(), 0) if queue else None
-            if select.select([self.tun], [], [], timeout)[0]:
-                packet = os.read(self.tun, 65536)
-                if packet[16:20] == socket.inet_aton(FAR_HOST):
-                    packet, delay = reflect(packet)
-                    heapq.heappush(queue, (time.monotonic() + delay, packet))
-            while queue and queue[0][0] <= time.monotonic():
-                due, packet = heapq.heappop(queue)
-                os.write(self.tun, packet)
-                self.packets.value += 1
-                self.late.value += time.monotonic() > due + LATE_SECONDS
+    fork = multiprocessing.get_context("fork")
+    process = fork.Process(target=relay, args=[[tun], route, lateness])
+    process.start()
+    try:
+        yield
+    finally:
+        process.kill()
 
 
 @contextlib.contextmanager
@@ -169,16 +154,13 @@ def parse_args() -> argparse.Namespace:
 def main() -> None:
     args = parse_args()
     enter_namespace()
-    relay = Relay()
-    relay.start()
+    lateness = Lateness(tolerance=0.003)
     rows: dict[str, dict[type, list[float]]] = {}
-    try:
+    with relaying(lateness):
         for kind, executable in [(FocaAgent, args.agent), (SerfAgent, args.serf)]:
             with cluster(kind, executable) as agents:
                 for label, value in measure(args, agents):
                     rows.setdefault(label, {}).setdefault(kind, []).append(value)
-    finally:
-        relay.kill()
     print("| median (worst) | ours | serf |\n|---|---:|---:|")
     for label, columns in rows.items():
         cells = [
@@ -186,7 +168,7 @@ def main() -> None:
             for values in columns.values()
         ]
         print(f"| {label} | {' | '.join(cells)} |")
-    print(f"\n{relay.late.value / relay.packets.value:.1%} of packets were delayed too long.")
+    print(f"\n{lateness}")
 
 
 if __name__ == "__main__":
