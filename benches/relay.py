@@ -1,7 +1,5 @@
 """An emulated network: tun devices, and a relay that delays or drops their packets."""
 
-from __future__ import annotations
-
 import fcntl
 import heapq
 import multiprocessing
