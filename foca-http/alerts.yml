@@ -13,10 +13,13 @@ groups:
     expr: count by (cluster, exported_cluster) (foca_view_hash unless on (job, instance) foca_view_size)
   # The members that are down or have left. A report's value is the size of the reporter's side, or +Inf if that side is a
   # majority. So a node that is cut off is overruled by any node that sees more, or by a greater number of outdated nodes.
+  # It takes minutes to lose its peers, so a node with suspects is ignored unless all have some, as in a lossy network.
   - record: foca:member_absent
     expr: |
-      max by (cluster, exported_cluster, member_state, member_name, member_addr) (foca_member_absent)
-      >= on (cluster, exported_cluster) group_left () max by (cluster, exported_cluster) (foca_view_size or foca:nodes_outdated)
+      max by (cluster, exported_cluster, member_state, member_name, member_addr) (
+        foca_member_absent unless on (job, instance)
+        (foca_view_suspects > 0 and on (cluster, exported_cluster) (foca_view_suspects == 0 or foca:nodes_outdated))
+      ) >= on (cluster, exported_cluster) group_left () max by (cluster, exported_cluster) (foca_view_size or foca:nodes_outdated)
   - record: foca:agents_scraped
     expr: count by (cluster, exported_cluster) (foca_view_hash and on (job, instance) foca_log_lines_dropped_total)
 
@@ -52,12 +55,14 @@ groups:
     annotations:
       summary: 'no agent of cluster {{ or $labels.exported_cluster $labels.cluster }} can be scraped'
       description: 'Run `journalctl -u foca-agent -p warning` on any host. If the cluster is retired, silence this alert for a day.'
-  # Some agent runs with --election, and none sees a leader. foca_view_hash supplies the cluster's name.
-  # If a cluster has several elections, give the targets an `election` label.
+  # Some agent runs with --election, and none leads, so scrape all candidates. Those of 0.1.9 only say whether they see a leader.
+  # foca_view_hash supplies the cluster's name. If a cluster has several elections, give the targets an `election` label.
   - alert: NoLeader
     expr: |
       count by (cluster, exported_cluster, election) (foca_view_hash and on (job, instance) foca_election_has_leader)
-      unless on (cluster, exported_cluster, election) (foca_view_hash and on (job, instance) foca_election_has_leader == 1)
+      unless on (cluster, exported_cluster, election) (
+        foca_view_hash and on (job, instance) (foca_election_leading or foca_election_has_leader) == 1
+      )
     for: 5m
     labels: {severity: critical}
     annotations:

@@ -97,13 +97,20 @@ impl Election {
         }
     }
 
-    /// Renders the election's gauge in the Prometheus text format.
+    /// Renders the election's gauges in the Prometheus text format.
     pub(crate) fn metrics(&self) -> String {
+        let status = self.status();
+        let mut writer = PrometheusWriter::new();
+
         let name = "foca_election_has_leader";
         let help = "Whether this agent sees a leader in its election.";
-        let mut writer = PrometheusWriter::new();
         writer.describe(name, MetricKind::Gauge, help);
-        writer.sample(name, &[], u64::from(self.inner.leader().is_some()));
+        writer.sample(name, &[], u64::from(status.leader.is_some()));
+
+        // The member that its peers see as the leader may lack its quorum, or `--election`.
+        let name = "foca_election_leading";
+        writer.describe(name, MetricKind::Gauge, "Whether this agent is the leader.");
+        writer.sample(name, &[], u64::from(status.leading));
         writer.finish()
     }
 }

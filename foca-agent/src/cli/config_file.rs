@@ -689,6 +689,7 @@ mod tests {
             ("cluster = 'a'\n[tag]\ncluster = 'a'", 0),
             ("control = 'none'\nretain-left = 60\nname = 'host'", 0),
             ("[tag]\ncluster = 'a'\nstate = '/var/state'", 2),
+            ("[tag]\nrole = 'db'\nelection = 'cron'\nquorum = 2", 2),
             ("state = 'none'", 1),
             ("name = 'db1'", 1),
         ] {

@@ -95,7 +95,12 @@ where
         let help = "Active members, including this node. 0 if this node is stalled or stopped.";
         writer.describe("foca_view_size", MetricKind::Gauge, help);
         writer.sample("foca_view_size", &labels, size);
-        write_absent(writer, view, &cluster, size);
+
+        let suspects = view.iter().filter(|it| it.state == State::Suspect).count();
+        let help = "Active members that are suspected of having failed.";
+        writer.describe("foca_view_suspects", MetricKind::Gauge, help);
+        writer.sample("foca_view_suspects", &labels, suspects);
+        write_absent(writer, view, &cluster, size, suspects);
     }
 }
 
@@ -188,17 +193,20 @@ fn write_departed<I: Addressable>(
 /// Writes the departed members, with the weight that this node's report of them has.
 ///
 /// The alert rules ignore a report that weighs less than the largest view of the cluster, because
-/// a node cannot tell whether its peers have failed or it is cut off from them.
+/// a node cannot tell whether its peers have failed or it is cut off from them. The weight includes
+/// suspects as that view does, or a cluster that always has one would report nothing.
 fn write_absent<I: Addressable>(
     writer: &mut PrometheusWriter,
     view: &View<I>,
     cluster: &str,
     view_size: usize,
+    suspects: usize,
 ) {
     // A majority is not overruled even by a larger view, such as that of a node that has not
-    // noticed the departure yet.
+    // noticed the departure yet. A node with a suspect claims none, because a side that is cut off
+    // takes minutes to lose its peers one by one.
     let departed = view.roster().filter(|member| !member.state.is_active());
-    let weight = if view_size > departed.count() {
+    let weight = if suspects == 0 && view_size > departed.count() {
         "+Inf".to_owned()
     } else {
         view_size.to_string()
@@ -206,8 +214,8 @@ fn write_absent<I: Addressable>(
 
     // The labels have a prefix, because Prometheus renames those that a target has too.
     let name = "foca_member_absent";
-    let help = "Members that are down or have left. +Inf if this node sees a majority, otherwise \
-                the size of its view.";
+    let help = "Members that are down or have left. +Inf if this node sees a majority and no \
+                suspect, otherwise the size of its view.";
     writer.describe(name, MetricKind::Gauge, help);
     for member in [listed(view, State::Down), listed(view, State::Left)].concat() {
         let labels = [

@@ -108,6 +108,8 @@ fn leader_is_reported_once_there_is_a_quorum() {
     assert!(info(&a_socket).contains("quorum 2: this agent leads\n"));
     assert!(info(&b_socket).contains("quorum 2: a leads\n"));
     assert!(get(&b, "/metrics").contains("\nfoca_election_has_leader 1\n"));
+    assert!(get(&a, "/metrics").contains("\nfoca_election_leading 1\n"));
+    assert!(get(&b, "/metrics").contains("\nfoca_election_leading 0\n"));
     let leader = format!(r#"{{"addr":"{}","name":"a"}},"leading":false"#, a.addr);
     assert!(get(&b, "/v1/info").contains(&leader));
 

@@ -155,6 +155,24 @@ fn only_a_majority_reports_absent_members_with_infinite_weight() {
 }
 
 #[test]
+fn node_with_a_suspect_claims_no_majority() {
+    let net = Net::new();
+    let mut hosts = hosts(&net, 5);
+    hosts.pop();
+    run(&net, &mut hosts, 60);
+    assert_eq!(gauge(&hosts[0], "foca_view_suspects"), 0.0);
+    assert_eq!(absent(&hosts[0]), [report(4, "down", "+Inf")]);
+
+    let mut peer = hosts[0].handle.member(Net::addr(1)).expect("a member");
+    peer.state = State::Suspect;
+    hosts[0].handle.merge([peer]).expect("it runs");
+    run(&net, &mut hosts[..1], 0);
+    assert_eq!(gauge(&hosts[0], "foca_view_suspects"), 1.0);
+    assert_eq!(gauge(&hosts[0], "foca_view_size"), 4.0);
+    assert_eq!(absent(&hosts[0]), [report(4, "down", "4")]);
+}
+
+#[test]
 fn members_that_left_count_against_a_majority_even_if_unlisted() {
     let net = Net::new();
     let mut hosts = hosts(&net, 1);
