@@ -11,6 +11,7 @@ ROOT = Path(__file__).resolve().parents[3]
 TARGET = ROOT / os.getenv("CARGO_TARGET_DIR", "target")
 AGENT = str(ROOT / (os.getenv("FOCA_AGENT_PROGRAM") or TARGET / "debug/foca-agent"))
 SIMULATOR = str(ROOT / (os.getenv("FOCA_SIM") or TARGET / "debug/foca-sim"))
+METRICS_SIMULATOR = str(ROOT / (os.getenv("FOCA_SIM_METRICS") or TARGET / "debug/examples/metrics"))
 
 
 def require(what: str, is_present: object) -> None:
