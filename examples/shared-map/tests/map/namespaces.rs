@@ -2,6 +2,7 @@
 //! The service with mounts and host names of its own.
 
 use std::io::{self, Write as _};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::{env, fs, thread};
 
@@ -42,6 +43,59 @@ fn is_isolated() -> bool {
 fn sh(line: &str) {
     let status = Command::new("sh").args(["-c", line]).status();
     assert!(status.is_ok_and(|status| status.success()), "{line}");
+}
+
+/// Returns a command that runs the service through `wrapper`, a program with its arguments.
+fn wrapped(wrapper: &str, snapshot: &Path) -> Command {
+    let service = command(&[], snapshot);
+    let mut command = Command::new("env");
+    command.args(wrapper.split(' '));
+    command.arg(service.get_program()).args(service.get_args());
+    command.env("SHARED_MAP_SNAPSHOT", snapshot);
+    command.stderr(Stdio::piped());
+    command
+}
+
+#[test]
+fn lock_file_of_another_user_is_used_or_named() {
+    if !is_isolated() {
+        return;
+    }
+    let path = new_path("owner");
+    let lock = path.with_file_name(".shared-map-owner.lock");
+    let unprivileged = "setpriv --bounding-set=-dac_override,-dac_read_search";
+    Service::start(&[], &path).terminate();
+
+    sh(&format!("chown 54321:54321 {lock:?} && chmod 644 {lock:?}"));
+    let service = Service::spawn(&mut wrapped(unprivileged, &path)).serving();
+    assert_fails(command(&[], &path), "another process uses it");
+    service.terminate();
+
+    sh(&format!("chmod 600 {lock:?}"));
+    assert_fails(wrapped(unprivileged, &path), ".shared-map-owner.lock");
+}
+
+#[test]
+fn directory_that_cannot_be_synced_is_tolerated_unlike_a_disk_error() {
+    if !is_isolated() {
+        return;
+    }
+    let path = new_path("unsynced");
+    let directory = path.parent().unwrap().canonicalize().unwrap();
+    env::set_current_dir(directory).unwrap();
+    let failing = |error| {
+        let strace = "strace -D -f -o /dev/null -P . -e trace=fsync";
+        wrapped(&format!("{strace} -e inject=fsync:error={error}"), &path)
+    };
+
+    for error in ["EINVAL", "ENOSYS"] {
+        let service = Service::spawn(&mut failing(error)).serving();
+        service.request("PUT", "/keys/key", error);
+        service.terminate();
+    }
+    assert_fails(failing("EIO"), "cannot save");
+    let restarted = Service::start(&[], &path);
+    assert_eq!(restarted.request("GET", "/keys/key", ""), "200 ENOSYS");
 }
 
 #[test]

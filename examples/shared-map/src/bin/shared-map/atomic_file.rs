@@ -21,12 +21,7 @@ impl AtomicFile {
         let (directory, name) = directory_and_name(&path)?;
 
         // A lock on the file itself would be lost with each replacement.
-        let lock_path = directory.join(format!(".{name}.lock"));
-        let lock = File::options()
-            .create(true)
-            .write(true)
-            .truncate(false)
-            .open(lock_path)?;
+        let lock = open_lock(&directory.join(format!(".{name}.lock")))?;
         FileExt::try_lock(&lock).map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::other("another process uses it"),
             TryLockError::Error(error) => error,
@@ -65,9 +60,26 @@ impl AtomicFile {
         // The rename survives a power failure only once the directory is synced.
         file.persist(&self.path)?;
         #[cfg(unix)]
-        File::open(directory)?.sync_all()?;
+        if let Err(error) = File::open(directory)?.sync_all() {
+            // Some network and FUSE file systems cannot sync a directory.
+            if ![ErrorKind::InvalidInput, ErrorKind::Unsupported].contains(&error.kind()) {
+                return Err(error);
+            }
+        }
         Ok(())
     }
+}
+
+/// Opens or creates a lock file. If another user has left it behind, read access is enough, except
+/// on NFS.
+fn open_lock(path: &Path) -> io::Result<File> {
+    File::options()
+        .create(true)
+        .write(true)
+        .truncate(false)
+        .open(path)
+        .or_else(|error| File::open(path).map_err(|_| error))
+        .map_err(|error| io::Error::other(format!("cannot open {}: {error}", path.display())))
 }
 
 /// Returns the file that `path` leads to, because a rename would replace a symbolic link itself.
