@@ -168,9 +168,12 @@ pub(crate) enum Action {
     Wait(client::WaitOptions),
     /// Run a command if this agent is the leader, for a crontab that is the same on all hosts.
     ///
-    /// The agent needs --election. During a handover this waits up to 30 s for the new leader. If
-    /// the command fails, the agent steps down, so that another host runs it the next time. The
-    /// command gets the signals of this process, and is never stopped or retried.
+    /// Write `foca-agent lead --keep-leading COMMAND`. Omit the flag only for a single job that
+    /// should move after a failure: the agent then steps down if the command fails, which moves all
+    /// jobs to another host.
+    ///
+    /// The agent needs --election. During a handover this waits up to 30 s for the new leader. The
+    /// command is never stopped or retried.
     #[cfg(unix)]
     Lead(client::LeadOptions),
     /// Add seeds to a running agent, and report whether they respond.

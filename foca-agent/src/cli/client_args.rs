@@ -226,6 +226,11 @@ pub(crate) struct LeadOptions {
     #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
     pub(crate) command: Vec<OsString>,
 
+    /// Stay the leader if the command fails. The command replaces this process, so signals, exit
+    /// codes and the terminal work as they do without `lead`.
+    #[arg(long)]
+    pub(crate) keep_leading: bool,
+
     #[arg(long, value_name = "PATH", help = AGENT_HELP)]
     pub(crate) agent: Option<PathBuf>,
 }

@@ -51,15 +51,11 @@ impl Agent {
         }
 
         let mut found = SocketScan::default();
-        let mut searched = Vec::new();
-        for directory in Directory::for_client() {
-            let path = directory.path();
-            searched.push(match directory.verify().and_then(|()| found.scan(path)) {
-                Err(error) if error.kind() != ErrorKind::NotFound => {
-                    format!("{} ({error})", path.display())
-                }
-                _ => path.display().to_string(),
-            });
+        let directories = Directory::for_client().into_iter();
+        let mut searched: Vec<_> = directories.map(|dir| found.search(&dir)).collect();
+        // This comes last, so that logging in cannot make the agent of a crontab ambiguous.
+        if found.listening.is_empty() {
+            searched.extend(Directory::of_login_session().map(|dir| found.search(&dir)));
         }
 
         found.listening.sort();
@@ -272,6 +268,17 @@ struct SocketScan {
 }
 
 impl SocketScan {
+    /// Scans a directory if it can be trusted, and returns its path with any problem.
+    fn search(&mut self, directory: &Directory) -> String {
+        let path = directory.path();
+        match directory.verify().and_then(|()| self.scan(path)) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                format!("{} ({error})", path.display())
+            }
+            _ => path.display().to_string(),
+        }
+    }
+
     fn scan(&mut self, directory: &Path) -> io::Result<()> {
         let entries = directory
             .read_dir()

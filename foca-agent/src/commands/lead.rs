@@ -1,16 +1,17 @@
 //! `foca-agent lead`: running a command only on the leader.
 
+use std::convert::Infallible;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead as _, ErrorKind};
-use std::os::unix::process::ExitStatusExt as _;
-use std::process::{ExitCode, ExitStatus};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::process::{Command, ExitCode, ExitStatus};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpgid, tcgetpgrp};
 use serde_json::{Value, json};
-use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -52,7 +53,8 @@ const FORWARDED: [Signal; 6] = [
     Signal::SIGUSR2,
 ];
 
-/// Runs the command if the agent is the leader, and returns the code to exit with.
+/// Runs the command if the agent is the leader, and returns the code to exit with. With
+/// `--keep-leading`, the command replaces this process.
 pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
     let agent = Agent::find(&ClientOptions {
         agent: options.agent.clone(),
@@ -62,22 +64,20 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
         return Ok(ExitCode::SUCCESS);
     }
 
+    if options.keep_leading {
+        let Err(error) = launch(&options.command, |mut command| {
+            Err::<Infallible, _>(command.exec())
+        });
+        return Ok(ExitCode::from(report_failed_start(options, &error)));
+    }
+
     // Catch the signals first, so that none can end this process and leave the command running.
     let mut signals = Forwarder::catch()
         .map_err(|error| Failure::Running(format!("cannot catch signals: {error}")))?;
     let start = Instant::now();
     let code = match signals.run(&options.command).await {
         Ok(status) => exit_code(status),
-        Err(error) => {
-            let program = &options.command[0];
-            note(format_args!("error: cannot run {program:?}: {error}"));
-            // The codes of a shell.
-            if error.kind() == ErrorKind::NotFound {
-                127
-            } else {
-                126
-            }
-        }
+        Err(error) => report_failed_start(options, &error),
     };
 
     // A command that was told to stop says nothing about the health of this host.
@@ -88,11 +88,41 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
             // Stepping down early could repeat the run, so the agent keeps leading.
             _ = signals.caught.recv() => return Ok(ExitCode::from(code)),
         }
-        if let Err(failure) = agent.request_text("POST /v1/step-down", "") {
-            warn(format_args!("cannot step down: {failure}"));
+        match agent.request_text("POST /v1/step-down", "") {
+            Ok(_) => warn(format_args!(
+                "the command failed with code {code}, so this host steps down, and all jobs move \
+                 to the next one; --keep-leading prevents that"
+            )),
+            Err(failure) => warn(format_args!("cannot step down: {failure}")),
         }
     }
     Ok(ExitCode::from(code))
+}
+
+/// Starts a program with its arguments by calling `start`. As under cron, the shell runs a script
+/// that has no `#!` line.
+fn launch<T>(words: &[OsString], start: impl Fn(Command) -> io::Result<T>) -> io::Result<T> {
+    let mut program = Command::new(&words[0]);
+    program.args(&words[1..]);
+    match start(program) {
+        Err(error) if error.raw_os_error() == Some(Errno::ENOEXEC as i32) => {
+            let mut shell = Command::new("/bin/sh");
+            shell.args(["-c", r#"exec "$0" "$@""#]).args(words);
+            start(shell)
+        }
+        outcome => outcome,
+    }
+}
+
+/// Prints why the command did not start, and returns the exit code that a shell would.
+fn report_failed_start(options: &LeadOptions, error: &io::Error) -> u8 {
+    let program = &options.command[0];
+    note(format_args!("error: cannot run {program:?}: {error}"));
+    if error.kind() == ErrorKind::NotFound {
+        127
+    } else {
+        126
+    }
 }
 
 /// Waits until there is a leader, and returns whether it is the agent.
@@ -188,7 +218,9 @@ impl Forwarder {
 
     /// Runs a program with its arguments, and passes signals on to it until it exits.
     async fn run(&mut self, command: &[OsString]) -> io::Result<ExitStatus> {
-        let mut child = Command::new(&command[0]).args(&command[1..]).spawn()?;
+        let mut child = launch(command, |command| {
+            tokio::process::Command::from(command).spawn()
+        })?;
         loop {
             let number = tokio::select! {
                 status = child.wait() => return status,

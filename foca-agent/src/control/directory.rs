@@ -52,6 +52,24 @@ impl Directory {
         directories
     }
 
+    /// Returns the directory of an agent in the user's login session, if `XDG_RUNTIME_DIR` does not
+    /// name it, as under cron.
+    pub(crate) fn of_login_session() -> Option<Self> {
+        if Self::from_login_manager().is_some() {
+            return None;
+        }
+        let uid = geteuid().as_raw();
+        let parent = Self {
+            path: format!("/run/user/{uid}").into(),
+            private_to: Some(uid),
+        };
+        // The path is a guess, so the parent must be private. Otherwise the search reports why not.
+        Some(match parent.verify() {
+            Ok(()) => Self::trusted(parent.path.join("foca")),
+            Err(_) => parent,
+        })
+    }
+
     /// Wraps `path` as a directory that needs no ownership check, because only root or this user
     /// can write to its parent.
     pub(crate) fn trusted(path: impl Into<PathBuf>) -> Self {

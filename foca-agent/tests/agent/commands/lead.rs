@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::net::Shutdown;
 use std::os::unix::fs::symlink;
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -271,7 +271,55 @@ fn command_that_cannot_start_counts_as_failed() {
     let (code, error) = cli(&socket, "lead /nonexistent/report");
     assert_eq!(code, 127);
     assert!(error.starts_with("error: cannot run \"/nonexistent/report\""));
+    assert!(
+        error.contains("code 127, so this host steps down"),
+        "{error}"
+    );
     agent.wait_for_line("stepping down, as requested through the control socket");
+}
+
+#[test]
+fn keep_leading_only_decides_where_the_command_runs() {
+    let cluster = TestCluster::new("lead-keep");
+    let (a, a_socket) = candidate(&cluster, "a", &[]);
+    let (_b, b_socket) = candidate(&cluster, "b", &["-a", &a.addr.to_string()]);
+    wait_for_leader(&b_socket, "a");
+    let start = |socket, script| {
+        let lead = command(&["lead", "--keep-leading", "sh", "-c", script]);
+        Line::spawn(socket, lead)
+    };
+
+    assert_eq!(start(&b_socket, "exit 7").finish(), (0, String::new()));
+    let line = start(&a_socket, "echo $$; exit 7");
+    let pid = line.process.0.id();
+    assert_eq!(line.finish(), (7, format!("{pid}\n")));
+    // Rust programs ignore SIGPIPE, which the command must not inherit.
+    let status = start(&a_socket, "kill -PIPE $$").process.wait();
+    assert_eq!(status.signal(), Some(13));
+    assert_eq!(cli(&a_socket, "lead --keep-leading /nonexistent").0, 127);
+    assert_eq!(cli(&a_socket, "lead --keep-leading /").0, 126);
+
+    assert_eq!(election(&a_socket)["leading"], true);
+    assert!(!a.has_line("as requested through the control socket"));
+}
+
+#[test]
+fn script_needs_no_interpreter_line() {
+    let cluster = TestCluster::new("lead-script");
+    let (_agent, socket) = candidate(&cluster, "a", &[]);
+    // Another process writes it, because a concurrent fork here would keep it open and busy.
+    let directory = directory("lead-script-file");
+    let mut write = launcher("sh");
+    write.args(["-c", r#"echo 'echo "$#: $1"' >job && chmod +x job"#]);
+    write.current_dir(&directory);
+    assert!(run_to_completion(TIMEOUT, write).status.success());
+
+    for words in [&["lead", "job"][..], &["lead", "--keep-leading", "job"]] {
+        let mut lead = command(words);
+        lead.arg("a $b").env("PATH", &directory);
+        let expected = (0, "1: a $b\n".to_owned());
+        assert_eq!(Line::spawn(&socket, lead).finish(), expected, "{words:?}");
+    }
 }
 
 #[test]

@@ -118,6 +118,36 @@ fn directory_of_another_user_is_not_used() {
 }
 
 #[test]
+fn cron_finds_the_agent_of_a_login_session() {
+    if !is_isolated() {
+        return;
+    }
+    restrict_file_system();
+    run("mount -o remount,rw /run && mkdir -m 755 /run/user");
+    run("mkdir -m 700 /run/user/4242 && chown 4242 /run/user/4242");
+    let mut start = command(USER, "run 127.0.0.1:0 --name session");
+    start.env("XDG_RUNTIME_DIR", "/run/user/4242");
+    let _session = Agent::spawn(start, "/tmp/a".into());
+    let assert_members = |code, text| {
+        let found = output(command(USER, "members"));
+        assert!(found.0 == Some(code) && found.1.contains(text), "{found:?}");
+    };
+    assert_members(0, "session");
+
+    run("chmod 777 /run/user/4242");
+    assert_members(10, "/run/user/4242 (its mode is 777");
+    run("chown 0 /run/user/4242");
+    assert_members(10, "/run/user/4242 (it belongs to user 0)");
+
+    run("chown 4242 /run/user/4242 && chmod 700 /run/user/4242");
+    let _other = Agent::spawn(
+        command(USER, "run 127.0.0.1:0 --name boot"),
+        "/tmp/b".into(),
+    );
+    assert_members(0, "boot");
+}
+
+#[test]
 fn empty_agent_variable_counts_as_unset() {
     if !is_isolated() {
         return;
