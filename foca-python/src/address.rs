@@ -86,7 +86,7 @@ pub(crate) fn exception(error: AddressError) -> PyErr {
             PyValueError::new_err(format!("{error}: both must be IPv4, or both IPv6"))
         }
         AddressError::NoRoute { .. } => {
-            PyTimeoutError::new_err(format!("{error}: raise join_timeout, or {hint}"))
+            PyTimeoutError::new_err(format!("{error}; to wait longer, raise join_timeout"))
         }
         AddressError::Interfaces(error) => error.into(),
         AddressError::Advertised(_)

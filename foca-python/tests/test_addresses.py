@@ -54,6 +54,27 @@ for arguments in [
     assert "10.2.0.9:7946" in no_route
 
 
+def test_only_address_is_used_while_the_seed_does_not_resolve(
+    host: Callable[[str], Program],
+) -> None:
+    program = host("""
+import subprocess
+
+logging.basicConfig(stream=sys.stdout)
+try:
+    blocking.join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0)
+except TimeoutError as error:
+    print(error)
+subprocess.run("ip addr flush dev eth1".split(), check=True)
+with blocking.join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0) as node:
+    print("ready as", node.ready(60)[0].addr)
+""")
+    output = program.communicate(timeout=60)[0]
+    assert output.startswith("set `advertise` to")
+    assert "the seed cache.invalid:7946 does not resolve" in output
+    assert "ready as 10.0.0.5:7946" in output
+
+
 def test_waiting_for_a_route_is_logged_and_interruptible(host: Callable[[str], Program]) -> None:
     program = host("""
 logging.basicConfig(stream=sys.stdout)

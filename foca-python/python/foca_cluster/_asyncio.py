@@ -88,8 +88,9 @@ def join(
         advertise: the address that peers use: ``"IP"``, ``"IP:PORT"``, an interface such as
             ``"eth0"``, or a subnet such as ``"10.0.0.0/8"``. The port defaults to the bound port.
             Without it the node advertises ``addr``, or if that is ``"0.0.0.0"`` or ``"::"``, the
-            local address that routes to the seeds. This call then blocks until a seed resolves and
-            has a route, for about ``join_timeout`` at most.
+            local address that routes to the seeds. While no seed resolves, that is the host's only
+            address. If it has several, or no seed has a route, this call blocks for about
+            ``join_timeout`` at most.
         transport: ``"udp"``, or ``"tcp"`` where UDP is blocked. To switch a running cluster,
             restart all members with ``"udp,tcp"``, then ``"tcp,udp"``, then ``"tcp"``: a node sends
             on the first transport in its list and receives on all of them.

@@ -87,7 +87,8 @@ impl fmt::Display for AddressError {
             }
             Self::NoRoute { seed, error } => write!(
                 f,
-                "cannot detect the address to advertise without a route to a seed ({seed}: {error})"
+                "set `advertise` to an address, interface or subnet: it cannot be detected without \
+                 a route to a seed ({seed}: {error})"
             ),
             Self::Interfaces(error) => write!(f, "cannot list the network interfaces ({error})"),
         }

@@ -144,9 +144,8 @@ impl Addresses {
         self
     }
 
-    /// Limits how long [`advertised`](Self::advertised) retries while no seed resolves or has a
-    /// route. The default is no limit. Each attempt, of which there is at least one, takes up to
-    /// two seconds.
+    /// Limits how long [`advertised`](Self::advertised) waits for a route to a seed. The default is
+    /// no limit. Each attempt, of which there is at least one, takes up to two seconds.
     pub fn route_timeout(mut self, timeout: Duration) -> Self {
         self.route_timeout = Some(timeout);
         self
@@ -228,7 +227,9 @@ impl Addresses {
     /// is cancel safe.
     ///
     /// For a wildcard without [`advertise`](Self::advertise), it is the source address of the
-    /// routes to the seeds. While no seed resolves or has a route, this logs a warning and retries.
+    /// routes to the seeds. While no seed resolves, this logs a warning, and uses the host's only
+    /// address besides loopback. If the host has several, or no seed has a route, it retries.
+    ///
     /// Loopback seeds are skipped. If there are no others, the host must have exactly one address
     /// besides loopback, or a default route if a seed is its own name. Nothing is sent to the seeds.
     /// Stable addresses are preferred to temporary IPv6 addresses, and to a floating seed address
@@ -320,6 +321,7 @@ impl Addresses {
             let moved = detected.filter(|addr| *addr != id.socket_addr());
             AddressReport {
                 is_assigned: route::is_assigned(id.socket_addr().ip()),
+                follows_seeds: self.advertise.is_none() && self.detected.get().is_some(),
                 moved: moved.map(|addr| NodeId::new(addr, id.generation())),
             }
         };

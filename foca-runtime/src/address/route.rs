@@ -104,7 +104,23 @@ impl Detection {
                 }
             }
         }
-        self.select(seeds, first_error)
+
+        // A name may list this host only once it runs, so waiting could last forever. The node
+        // repeats the detection when the name resolves.
+        let has_no_seed = seeds.iter().all(is_loopback);
+        self.select(seeds, first_error).or_else(|error| {
+            if let AddressError::NoRoute { seed, error } = &error
+                && has_no_seed
+                && let Ok(ip) = self.select_without_seeds()
+            {
+                tracing::warn!(
+                    "advertising {ip}, this host's only address, while the seed {seed} does not \
+                     resolve: {error}"
+                );
+                return Ok(ip);
+            }
+            Err(error)
+        })
     }
 
     /// Repeats the detection for the seed addresses that a running node knows, without a lookup.
@@ -127,7 +143,7 @@ impl Detection {
         mut first_error: Option<AddressError>,
     ) -> Result<IpAddr, AddressError> {
         // Many hosts resolve their own name to loopback.
-        seeds.retain(|seed| !seed.ip().to_canonical().is_loopback());
+        seeds.retain(|seed| !is_loopback(seed));
 
         let mut sources = BTreeSet::new();
         let mut listed = BTreeSet::new();
@@ -198,6 +214,10 @@ impl Detection {
             .all(|ip| ip == first)
             .then(|| stable(first, HostAddrs::Keep))
     }
+}
+
+fn is_loopback(seed: &SocketAddr) -> bool {
+    seed.ip().to_canonical().is_loopback()
 }
 
 /// Returns the source address of the default route.

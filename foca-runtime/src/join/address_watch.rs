@@ -21,6 +21,8 @@ pub(crate) type AddressProbe<I> =
 pub(crate) struct AddressReport<I> {
     /// Whether this host has the advertised address.
     pub(crate) is_assigned: bool,
+    /// Whether the address is detected from the routes to the seeds.
+    pub(crate) follows_seeds: bool,
     /// The identity at the detected address, if that differs from the advertised one.
     pub(crate) moved: Option<I>,
 }
@@ -48,6 +50,11 @@ impl AddressWatch {
     /// Returns whether this host had the advertised address and no longer has it.
     pub(crate) fn is_lost(&self) -> bool {
         self.is_assigned == Some(false)
+    }
+
+    /// Makes a check due at once, unless the address is final.
+    pub(crate) const fn check_now(&mut self) {
+        self.is_due |= self.next_check.is_some() && !self.is_final;
     }
 
     /// Returns whether a check is due, once.

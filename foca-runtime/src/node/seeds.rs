@@ -62,9 +62,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         name: &str,
         found: io::Result<Vec<SocketAddr>>,
     ) -> usize {
-        self.joining
-            .announcer
-            .handle_lookup(now, &mut self.foca, name, found)
+        let announcer = &mut self.joining.announcer;
+        let ignored = announcer.handle_lookup(now, &mut self.foca, name, found);
+        // The seeds may need another address, and their first response would make this one final.
+        if announcer.schedule.has_addrs() {
+            self.joining.address_watch.check_now();
+        }
+        ignored
     }
 
     /// Returns the arguments for an [`AddressProbe`](crate::join::address_watch::AddressProbe), if
@@ -82,6 +86,12 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Adopts a newly detected address, or else logs whether the advertised one was lost.
     pub(crate) fn handle_address_report(&mut self, now: Instant, report: AddressReport<I>) {
+        // The address is a guess until a name resolves. With the usual backoff, a peer could reach
+        // this node long before it notices a new network.
+        if report.follows_seeds && self.may_move() && !self.joining.announcer.schedule.has_addrs() {
+            self.joining.announcer.schedule.resolve_now();
+        }
+
         let former = self.identity().endpoint();
         if let Some(next) = report.moved.filter(|_| self.may_move())
             && self.set_identity(now, next).is_ok()
@@ -146,6 +156,32 @@ mod tests {
         NodeId::new(SocketAddr::from(([192, 0, 2, host], 7946)), 1)
     }
 
+    #[test]
+    fn names_are_looked_up_at_each_check_while_the_address_is_a_guess() {
+        let config = NodeConfig::new(id(1), PostcardCodec).seed_names(["seed"]);
+        let now = Instant::ZERO;
+        let mut node = Node::new(config.random_seed(1), now).unwrap();
+        node.joining.address_watch.next_check = Some(now);
+        let looks_up = |node: &mut Node<_, _, _>, follows_seeds| {
+            let report = AddressReport {
+                is_assigned: true,
+                follows_seeds,
+                moved: None,
+            };
+            node.handle_address_report(now, report);
+            node.poll_lookup().is_some()
+        };
+        assert!(looks_up(&mut node, true));
+        assert!(!looks_up(&mut node, false));
+
+        // A check after a failed lookup would start the next one, in an endless loop.
+        node.handle_lookup(now, "seed", Ok(Vec::new()));
+        assert!(node.poll_address_check().is_none());
+        node.handle_lookup(now, "seed", Ok(vec![id(2).socket_addr()]));
+        assert!(node.poll_address_check().is_some());
+        assert!(!looks_up(&mut node, true));
+    }
+
     /// A wildcard socket receives what the node sends to its former address, and a busy process
     /// may read that only after it has moved back there.
     #[test]
@@ -161,6 +197,7 @@ mod tests {
                     let moved = NodeId::new(id(host).socket_addr(), node.identity().generation());
                     let report = AddressReport {
                         is_assigned: false,
+                        follows_seeds: true,
                         moved: Some(moved),
                     };
                     node.handle_address_report(now, report);

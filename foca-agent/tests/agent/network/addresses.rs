@@ -271,7 +271,13 @@ fn agent_waits_for_a_route_to_a_seed() {
     assert_eq!(connect(), Ok(()));
     drop(child);
 
+    // With several addresses, the name decides.
+    run(&interface("docker0", "172.17.0.1/16"));
+    wait_until(TIMEOUT, "the second interface is up", || {
+        (outcome("0.0.0.0 --check").0 == Some(6)).then_some(())
+    });
     let (child, log) = start_waiting("seed.test");
+    wait_for_text(|| log.snapshot(), "WARN set `advertise` to");
     fs::write(&hosts, "10.1.0.9 seed.test\n").expect("a file");
     wait_for_text(|| log.snapshot(), " as 10.1.0.5:7946");
     drop(child);
@@ -285,6 +291,46 @@ fn agent_waits_for_a_route_to_a_seed() {
     assert_eq!(child.wait().code(), Some(143));
     let command = agent("0.0.0.0 -a slow.test -a seed.test");
     Agent::spawn(command, directory.join("members")).wait_for_file(&[addr("10.1.0.5:7946")]);
+}
+
+#[test]
+fn only_address_is_used_until_the_seed_name_resolves() {
+    if !is_isolated() {
+        return;
+    }
+    let directory = directory("only-address");
+    let hosts = replace_etc(&directory, "hosts", "");
+    replace_etc(&directory, "resolv.conf", "nameserver 127.0.0.1\n");
+    run("ip link add lan type bridge && ip link set lan up");
+    let config = directory.join("agent.toml");
+    fs::write(&config, "identity = 'eth0'").expect("a file");
+    let host = Host::new(&directory, 1, "10.1.0.1/24", "172.17.0.1/16");
+    let seed = host.start(&config);
+    // The seed can reach the first address too, so nothing but the routes tells that it is wrong.
+    run(&interface("uplink", "192.168.1.50/24"));
+    run(&format!(
+        "nsenter --net='{}' ip route add default dev eth0",
+        host.0
+    ));
+    wait_until(TIMEOUT, "the interface is up", || {
+        (outcome("0.0.0.0 --check").0 == Some(0)).then_some(())
+    });
+
+    let warning = "this host's only address, while the seed seed.test:7946 does not resolve";
+    for line in ["0.0.0.0 -a seed.test", "0.0.0.0 -a seed.test -a 127.0.0.2"] {
+        assert_chosen(&directory, line, "0.0.0.0:7946", "192.168.1.50:7946");
+        assert!(outcome(&format!("{line} --check")).1.contains(warning));
+    }
+    let late = Agent::spawn(agent("0.0.0.0 -a seed.test"), directory.join("late"));
+    wait_for_text(|| late.log(), warning);
+
+    run("ip addr add 10.1.0.2/24 dev lan");
+    fs::write(hosts, "10.1.0.1 seed.test\n").expect("a file");
+    let members = ["10.1.0.1:7946", "10.1.0.2:7946"].map(addr);
+    seed.wait_for_file(&members);
+    late.wait_for_file(&members);
+    let log = seed.log().join("\n");
+    assert!(!log.contains("192.168."), "{log}");
 }
 
 #[test]

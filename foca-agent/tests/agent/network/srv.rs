@@ -208,6 +208,7 @@ fn assert_resolves(config: &Path, text: &str) {
     fs::write(config, format!("{text}\noptions timeout:1\n")).expect("a file");
     let (_, report) = outcome(&format!("0.0.0.0 -a dnssrv+{SERVICE} --check"));
     assert!(report.contains("advertises 10.1.0.5"), "{text}: {report}");
+    assert!(!report.contains("does not resolve"), "{text}: {report}");
 }
 
 #[test]
