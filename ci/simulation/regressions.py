@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Searches for deployments in which the current code does much worse than a release.
+"""Searches for deployments in which the current code fails, or does much worse than a release.
 
 Each case draws a cluster, a preset, a network, a size of tags and one everyday event, which
-ci/simulation/deployment simulates with each version. A figure that is much worse with the first
-seed is reported if it is so with most further seeds.
+ci/simulation/deployment simulates with each version. Every case must converge, and its traffic must
+then return to the idle rate. A figure that is much worse than the release's with the first seed is
+reported if it is so with most further seeds.
 """
 
 import argparse
@@ -19,28 +20,31 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve() / "regressions"
 
-# Compared in addition to the last release. In d79a4ebe all members ask a newcomer for its tags, so
-# a comparison with that would not show the return of this fault.
-OLDER_BASELINE = "982e5914"
-
-# A figure is much worse if it exceeds the release's times the factor, plus the slack.
-MARGINS = {
-    "seconds_with_incomplete_views": (2, 3),
-    "seconds_with_incomplete_tags": (2, 3),
-    "seconds_without_one_leader": (2, 3),
-    "false_downs": (2, 0.5),
-    "most_bytes_sent": (2, 20_000),
-    "most_bytes_received": (2, 20_000),
-    "all_bytes": (1.5, 50_000),
-}
 FURTHER_SEEDS = range(2, 9)
+
+# What the busiest host of an idle cluster may receive in a probe period. That is about 120 bytes, or
+# 500 if every probe needs a relay.
+IDLE_BYTES_MAX = 1_000
+
+PROBE_PERIOD_MS = {"fast": 100, "lan": 1_000, "wan": 5_000}
+PROBE_RTT_MS = {"fast": 50, "lan": 500, "wan": 3_000}
+# The last two of each preset exceed its `probe_rtt`, except with `wan`.
+ROUND_TRIPS_MS = {
+    "fast": [1, 1, 6, 14, 70, 120],
+    "lan": [1, 1, 30, 90, 300, 600, 1_200],
+    "wan": [90, 300, 1_200],
+}
 
 # The events in which an agent starts.
 STARTS = ["join", "restart", "reboot"]
+FAILURES = ["crash", "power-off", "pause", "partition"]
+UNSTEADY_LINKS = ["bufferbloat", "blackouts"]
+EVENTS = ["join", *STARTS, "device-reboot", "tag-change", "leave", *FAILURES, *UNSTEADY_LINKS]
 
 
 @dataclass(frozen=True)
@@ -53,68 +57,91 @@ class Case:
     affected: int
     affects_leader: bool
     joins_through_device: bool
+    members_max: int
     preset: str
     round_trip_ms: int
     loss_percent: int
     tag_bytes: int
     uplink_kbit: int
 
+    @property
+    def is_far(self) -> bool:
+        return self.round_trip_ms > PROBE_RTT_MS[self.preset]
+
+
+@dataclass(frozen=True)
+class Margin:
+    """A figure may be the release's times the factor, plus the slack."""
+
+    factor: float
+    slack: float
+
+    def is_exceeded(self, release: float, candidate: float) -> bool:
+        return candidate > release * self.factor + self.slack
+
 
 @dataclass(frozen=True)
 class TradeOff:
-    """Figures that are worse than in a release on purpose."""
+    """Figures that are worse than in a release on purpose, up to a ceiling."""
 
     release: str
     figures: list[str]
     applies: Callable[[Case], bool]
+    ceiling: Callable[[Case], Margin]
     reason: str
 
 
+@dataclass(frozen=True)
+class Limit:
+    """Cases beyond a limit that the manual states. They need not converge in time."""
+
+    applies: Callable[[Case], bool]
+    text: str
+
+
 TRADE_OFFS = [
-    # Such agents do not greet, because the member might be a newcomer that they would flood. So
-    # they wait 15 s for a device's tags, as in 982e5914.
+    # 1bcf7847 sent less because it gave up: its newcomers had no tags after a minute.
     TradeOff(
-        "d79a4ebe",
-        ["seconds_with_incomplete_views"],
-        lambda case: case.devices > 0 and case.agents > max(8, case.devices),
-        "agents that outnumber the devices report them late",
+        "1bcf7847",
+        ["all_bytes"],
+        lambda case: case.is_far and case.event in STARTS,
+        lambda case: Margin(2, 50_000),
+        "anti-entropy completes at round trips above `probe_rtt`",
     ),
-    # 982e5914 assumed after a second that they have no tags, and could lead beside the leader.
-    TradeOff(
-        "982e5914",
-        ["seconds_with_incomplete_views"],
-        lambda case: case.devices > 0 and case.event in STARTS and case.preset == "wan",
-        "a newcomer greets the devices before it reports them",
+]
+
+# docs/PERFORMANCE.md states these under "Sizing".
+LIMITS = [
+    Limit(
+        lambda case: (case.preset, case.uplink_kbit) == ("fast", 64),
+        "`fast` needs a faster uplink than 64 kbit/s",
     ),
-    # They are repeated after 50 ms, because this preset is for the links of a data centre.
-    TradeOff(
-        "982e5914",
-        ["false_downs", "most_bytes_sent", "all_bytes"],
-        lambda case: (
-            case.devices > 0
-            and case.event in STARTS
-            and (case.preset, case.uplink_kbit) == ("fast", 64)
-        ),
-        "with `fast`, greetings among devices fill an uplink of 64 kbit/s",
+    Limit(
+        lambda case: case.event in STARTS and case.affected >= 8 and case.uplink_kbit == 64,
+        "a mass start needs a faster uplink than 64 kbit/s",
     ),
 ]
 
 
+def margins(case: Case) -> dict[str, Margin]:
+    """Returns the margins beyond which a figure is much worse."""
+    time = Margin(1.5, (PROBE_PERIOD_MS[case.preset] / 4 + 2 * case.round_trip_ms) / 1_000)
+    return {
+        "seconds_with_incomplete_views": time,
+        "seconds_with_incomplete_tags": time,
+        "seconds_with_unready_agents": time,
+        "seconds_without_leader": time,
+        "seconds_with_two_leaders": time,
+        "false_downs": Margin(2, 0.5),
+        "most_bytes_sent": Margin(2, 20_000),
+        "most_bytes_received": Margin(2, 20_000),
+        "all_bytes": Margin(1.5, 50_000),
+    }
+
+
 def draw(number: int, agents: int | None) -> Case:
     pick = random.Random(number).choice
-    event = pick(
-        [
-            "join",
-            "join",
-            "restart",
-            "reboot",
-            "device-reboot",
-            "tag-change",
-            "crash",
-            "pause",
-            "partition",
-        ]
-    )
+    event = pick(EVENTS)
     agents = pick([agents or size for size in (3, 5, 8, 14, 25, 50, 80)])
     devices = pick([2, 20, 60] if event == "device-reboot" else [0, 0, 0, 0, 2, 20, 60])
     group = devices if event == "device-reboot" else agents
@@ -126,8 +153,9 @@ def draw(number: int, agents: int | None) -> Case:
         affected=pick([1, 1, max(1, group // 3)]),
         affects_leader=pick([False, True]),
         joins_through_device=pick([False, devices > 0]),
+        members_max=pick([0, 0, (agents + devices) * 4 // 5]) if devices else 0,
         preset=preset,
-        round_trip_ms=pick({"fast": [1, 6, 14], "lan": [1, 30, 90, 200], "wan": [90, 300]}[preset]),
+        round_trip_ms=pick(ROUND_TRIPS_MS[preset]),
         loss_percent=pick([0, 0, 2, 10]),
         tag_bytes=pick([0, 700, 2_000, 10_000]),
         uplink_kbit=pick([0, 0, 1_000, 64]),
@@ -156,52 +184,69 @@ def build(version: str) -> None:
 
 
 @functools.cache
-def measure(version: str, case: Case, seed: int) -> dict[str, float]:
+def measure(version: str, case: Case, seed: int) -> dict[str, Any]:
     argument = json.dumps({**asdict(case), "random_seed": seed})
-    figures: dict[str, float] = json.loads(
+    figures: dict[str, Any] = json.loads(
         output(TARGET / "debug" / f"deployment-{version}", argument)
     )
     return figures
 
 
-def worse_figures(case: Case, release: str, candidate: str) -> dict[str, str]:
-    """Returns the figures that are much worse in `candidate`, with both versions' values."""
+def broken_rules(case: Case, version: str) -> list[tuple[str, str | None]]:
+    """Returns each absolute rule that a case breaks, with the limit that excuses it."""
+    figures = measure(version, case, 1)
+    broken = []
+    if figures["unconverged"]:
+        broken.append(f"does not converge ({', '.join(figures['unconverged'])})")
+    if figures["idle_bytes_received"] > IDLE_BYTES_MAX:
+        broken.append(f"an idle host receives {figures['idle_bytes_received']:,} B per period")
 
-    def is_worse(figure: str, seed: int) -> bool:
-        factor, slack = MARGINS[figure]
-        return (
-            measure(candidate, case, seed)[figure]
-            > measure(release, case, seed)[figure] * factor + slack
-        )
+    excuse = next((f"limit: {it.text}" for it in LIMITS if it.applies(case)), None)
+    return [(text, excuse) for text in broken]
+
+
+def worse_figures(case: Case, release: str, candidate: str) -> list[tuple[str, str | None]]:
+    """Returns each figure that is much worse in `candidate`, with the trade-off that excuses it."""
+
+    def values(version: str, figure: str) -> list[float]:
+        return [measure(version, case, seed)[figure] for seed in FURTHER_SEEDS]
+
+    def is_worse(figure: str, margin: Margin) -> bool:
+        if not margin.is_exceeded(*(measure(it, case, 1)[figure] for it in (release, candidate))):
+            return False
+        # Equal seeds do not give two versions equal luck, so the medians must differ too.
+        old, new = values(release, figure), values(candidate, figure)
+        is_mostly_worse = 2 * sum(map(margin.is_exceeded, old, new)) > len(FURTHER_SEEDS)
+        return is_mostly_worse and margin.is_exceeded(*map(statistics.median, (old, new)))
 
     def summary(version: str, figure: str) -> str:
-        values = [round(measure(version, case, seed)[figure], 2) for seed in FURTHER_SEEDS]
-        return f"{statistics.median(values):,} (worst {max(values):,}) in {version}"
+        rounded = [round(value, 2) for value in values(version, figure)]
+        return f"{statistics.median(rounded):,} (worst {max(rounded):,}) in {version}"
 
-    return {
-        figure: f"{summary(release, figure)}, {summary(candidate, figure)}"
-        for figure in MARGINS
-        if is_worse(figure, 1)
-        and 2 * sum(is_worse(figure, seed) for seed in FURTHER_SEEDS) > len(FURTHER_SEEDS)
-    }
+    def excuse(figure: str) -> str | None:
+        for it in TRADE_OFFS:
+            is_listed = it.release == release and figure in it.figures and it.applies(case)
+            if is_listed and not is_worse(figure, it.ceiling(case)):
+                return f"trade-off: {it.reason}"
+        return None
+
+    return [
+        (f"{figure}: {summary(release, figure)}, {summary(candidate, figure)}", excuse(figure))
+        for figure, margin in margins(case).items()
+        if is_worse(figure, margin)
+    ]
 
 
-def has_regressed(number: int, options: argparse.Namespace) -> bool:
-    """Prints what is much worse in one case, and returns whether that exceeds the trade-offs."""
+def has_failed(number: int, options: argparse.Namespace) -> bool:
+    """Prints the findings of one case, and returns whether any of them has no excuse."""
     case = draw(number, options.agents)
-    lines, is_regression = [], False
+    findings = broken_rules(case, options.candidate)
     for release in options.releases:
-        for figure, values in worse_figures(case, release, options.candidate).items():
-            reasons = [
-                it.reason
-                for it in TRADE_OFFS
-                if it.release == release and figure in it.figures and it.applies(case)
-            ]
-            lines.append(f"  {figure}: {values}: {reasons[0] if reasons else 'REGRESSION'}")
-            is_regression |= not reasons
-    if lines:
+        findings += worse_figures(case, release, options.candidate)
+    if findings:
+        lines = [f"  {text}: {excuse or 'FAILED'}" for text, excuse in findings]
         print("\n".join([f"{number}: {case}", *lines]), flush=True)
-    return is_regression
+    return any(excuse is None for _, excuse in findings)
 
 
 def main() -> int:
@@ -209,7 +254,7 @@ def main() -> int:
     parser.add_argument(
         "releases",
         nargs="*",
-        help=f"commits to compare with (default: the last, and {OLDER_BASELINE})",
+        help="commits to compare with (default: the last release)",
     )
     parser.add_argument(
         "--candidate", default="current", help="a commit to check instead of the working tree"
@@ -224,19 +269,15 @@ def main() -> int:
     options = parser.parse_args()
     if options.cases < 1 or options.agents is not None and options.agents < 2:
         parser.error("a search needs at least one case and two agents")
-    options.releases = options.releases or [
-        output("ci/compat/released").split()[-1],
-        OLDER_BASELINE,
-    ]
+    options.releases = options.releases or output("ci/compat/released").split()[-1:]
 
     for version in [*options.releases, options.candidate]:
         build(version)
     numbers = range(options.first, options.first + options.cases)
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        regressions = sum(pool.map(lambda number: has_regressed(number, options), numbers))
-    releases = " or ".join(options.releases)
-    print(f"{regressions} of {options.cases} cases have regressed since {releases}")
-    return int(regressions > 0)
+        failures = sum(pool.map(lambda number: has_failed(number, options), numbers))
+    print(f"{failures} of {options.cases} cases have failed beside {', '.join(options.releases)}")
+    return int(failures > 0)
 
 
 if __name__ == "__main__":

@@ -18,10 +18,21 @@ pub(crate) enum Event {
     Reboot,
     DeviceReboot,
     TagChange,
+    /// The process dies, so its host responds with ICMP port unreachable.
     Crash,
+    /// The host goes silent.
+    PowerOff,
+    Leave,
     Pause,
     Partition,
+    /// The queue of the affected hosts' shared uplink delays datagrams by 1 to 3 probe periods.
+    Bufferbloat,
+    /// The link to the affected hosts fails for 2 to 5 probe periods, once in every 30.
+    Blackouts,
 }
+
+/// Number of probe periods for which a link is unsteady.
+const UNSTEADY_PERIODS: u32 = 120;
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -43,6 +54,8 @@ pub(crate) struct Case {
     /// Whether those are the first agents, which include the leader, or the last.
     affects_leader: bool,
     joins_through_device: bool,
+    /// The devices' `members_max`, or 0 for no limit.
+    members_max: usize,
     preset: Preset,
     round_trip_ms: u64,
     loss_percent: u32,
@@ -98,6 +111,25 @@ impl Case {
         }
     }
 
+    pub(crate) fn device_config(&self) -> Config {
+        let config = self.config().with(|settings| {
+            if self.members_max > 0 {
+                settings.members_max = self.members_max;
+            }
+        });
+        config.expect("a valid limit")
+    }
+
+    pub(crate) fn probe_period(&self) -> Duration {
+        self.config().probe_period
+    }
+
+    /// Returns for how long the link to the affected hosts is unsteady.
+    pub(crate) fn unsteady_time(&self) -> Duration {
+        let is_unsteady = matches!(self.event, Event::Bufferbloat | Event::Blackouts);
+        self.probe_period() * UNSTEADY_PERIODS * u32::from(is_unsteady)
+    }
+
     /// Returns the time in which a cluster with this preset forms, or gets over an event.
     pub(crate) fn settling_time(&self) -> Duration {
         Duration::from_secs(match self.preset {
@@ -114,6 +146,27 @@ impl Case {
             loss_per_million: self.loss_percent * 10_000,
             ..Link::default()
         }
+    }
+
+    /// Returns the links to and from the affected hosts, at a time after the start of the event.
+    pub(crate) fn links_at(&self, time: Duration) -> [Link; 2] {
+        let [mut down, mut up] = [self.link(), self.link()];
+        if time >= self.unsteady_time() {
+            return [down, up];
+        }
+
+        let periods = time.div_duration_f64(self.probe_period());
+        if self.event == Event::Bufferbloat {
+            // A queue fills and drains no faster than time passes, so it reorders nothing.
+            let swing = 1.0 + (periods % 20.0 - 10.0).abs() / 5.0;
+            let to_edge = periods.min(f64::from(UNSTEADY_PERIODS) - periods);
+            let delay = self.probe_period().mul_f64(swing.min(to_edge));
+            up.latency = *up.latency.start() + delay..=*up.latency.end() + delay;
+        } else if (10.0..12.0 + (periods / 30.0).floor()).contains(&(periods % 30.0)) {
+            down.loss_per_million = 1_000_000;
+            up.loss_per_million = 1_000_000;
+        }
+        [down, up]
     }
 
     pub(crate) fn uplink(&self) -> Access {

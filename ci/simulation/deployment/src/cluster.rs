@@ -1,8 +1,10 @@
 //! A simulated cluster, and the facts that its agents' views should show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::time::Duration;
 
+use foca_core::Event;
 use foca_runtime::{NodeId, View};
 use foca_sim_network::Network;
 
@@ -19,8 +21,10 @@ struct Process {
 
 pub(crate) struct Cluster {
     pub(crate) network: Network<Host>,
-    case: Case,
+    pub(crate) case: Case,
     running: BTreeMap<SocketAddr, Process>,
+    /// The agents that are leaving gracefully, or have left.
+    leavers: BTreeSet<SocketAddr>,
 }
 
 pub(crate) fn addr(host: u16) -> SocketAddr {
@@ -34,6 +38,7 @@ impl Cluster {
             network: Network::new(case.random_seed),
             case,
             running: BTreeMap::new(),
+            leavers: BTreeSet::new(),
         }
     }
 
@@ -43,7 +48,11 @@ impl Cluster {
         let start = Start {
             now,
             id: NodeId::new(addr(host), generation),
-            config: self.case.config(),
+            config: if host < self.case.agents {
+                self.case.config()
+            } else {
+                self.case.device_config()
+            },
             seed: addr(seed),
             random_seed: self.case.random_seed << 48 | generation << 16 | u64::from(host),
         };
@@ -70,6 +79,28 @@ impl Cluster {
     pub(crate) fn power_off(&mut self, host: u16) {
         self.network.remove(&addr(host));
         self.running.remove(&addr(host));
+    }
+
+    pub(crate) fn leave(&mut self, host: u16) {
+        self.network.with(&addr(host), |host, now| {
+            if let Host::Agent(agent) = host {
+                agent.driver.command(now, |node| node.leave());
+            }
+        });
+        self.running.remove(&addr(host));
+        self.leavers.insert(addr(host));
+    }
+
+    /// Runs the network, and then ends the processes that have finished leaving.
+    pub(crate) fn run_for(&mut self, time: Duration) {
+        self.network.run_for(time);
+        for addr in &self.leavers {
+            if let Some(Host::Agent(agent)) = self.network.machine(addr)
+                && agent.take_events().any(|event| event == Event::Left)
+            {
+                self.network.kill(addr);
+            }
+        }
     }
 
     pub(crate) fn change_tags(&mut self, host: u16) {
@@ -102,13 +133,19 @@ impl Cluster {
     }
 
     pub(crate) fn agents(&self) -> impl Iterator<Item = &Agent> {
-        self.network.machines().filter_map(|(_, host)| match host {
-            Host::Agent(agent) => Some(&**agent),
-            Host::Device(_) => None,
+        let machines = self.network.machines();
+        machines.filter_map(|(addr, host)| match host {
+            Host::Agent(agent) if !self.leavers.contains(addr) => Some(&**agent),
+            Host::Agent(_) | Host::Device(_) => None,
         })
     }
 
-    pub(crate) fn is_running(&self, id: &NodeId) -> bool {
+    /// Returns whether a process has crashed or lost its host.
+    pub(crate) fn has_failed(&self, id: &NodeId) -> bool {
+        !self.is_running(id) && !self.leavers.contains(&id.socket_addr())
+    }
+
+    fn is_running(&self, id: &NodeId) -> bool {
         let process = self.running.get(&id.socket_addr());
         process.is_some_and(|process| id.generation() >= process.generation)
     }

@@ -13,19 +13,34 @@ use serde::Serialize;
 use crate::cluster::Cluster;
 use crate::host::Agent;
 
-/// The number of times that the views and leaders are inspected.
-const SAMPLES: u32 = 120;
+/// The views and leaders are inspected this many times in a probe period.
+const SAMPLES_PER_PERIOD: u32 = 20;
 
+/// How much longer than its settling time a cluster may take to converge. It is less than the minute
+/// after which a newcomer gives up waiting for agreement.
+const OVERTIME: Duration = Duration::from_secs(20);
+
+/// Number of probe periods that gossip gets to end after convergence, and over which the idle
+/// traffic is then averaged.
+const IDLE_PERIODS: u32 = 20;
+
+/// The figures of the settling time, followed by those of the recovery.
 #[derive(Default, Serialize)]
 pub(crate) struct Figures {
     seconds_with_incomplete_views: f64,
     seconds_with_incomplete_tags: f64,
-    seconds_without_one_leader: f64,
-    /// How often the average agent has reported a running process as down.
+    seconds_with_unready_agents: f64,
+    seconds_without_leader: f64,
+    seconds_with_two_leaders: f64,
+    /// How often the average agent has reported a process as down that had not failed.
     false_downs: f64,
     most_bytes_sent: usize,
     most_bytes_received: usize,
     all_bytes: usize,
+    /// What was still wrong when the time to converge had passed.
+    unconverged: Vec<&'static str>,
+    /// The most that a host receives in a probe period after that.
+    idle_bytes_received: usize,
 }
 
 /// The bytes that each host has sent, and that were sent to it.
@@ -73,52 +88,89 @@ impl Observer {
     }
 }
 
-/// Runs the cluster for `time`.
-pub(crate) fn measure(
-    cluster: &mut Cluster,
-    time: Duration,
-    traffic: &RefCell<Traffic>,
-) -> Figures {
+/// Returns what is wrong with the cluster now, in the order of the times in [`Figures`].
+fn sample(cluster: &Cluster, observers: &mut [Observer]) -> [(&'static str, bool); 5] {
+    observers.iter_mut().for_each(|it| it.update(cluster));
+    let is_ready = |agent: &Agent| agent.driver.handle().readiness().is_ready();
+    let elections = cluster.agents().filter_map(|it| it.election.as_ref());
+    let leaders = elections.filter_map(|it| it.leadership()).count();
+    [
+        ("views", !observers.iter().all(|it| it.is_complete)),
+        ("tags", !observers.iter().all(|it| it.has_all_tags)),
+        ("readiness", !cluster.agents().all(is_ready)),
+        ("no leader", leaders == 0),
+        ("two leaders", leaders > 1),
+    ]
+}
+
+/// Runs the cluster until it has got over the event, or should have.
+pub(crate) fn measure(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> Figures {
     // Verdicts from the time of a pause or partition were not false.
     take_false_downs(cluster);
 
+    let case = cluster.case;
     let mut figures = Figures::default();
     let mut observers: Vec<_> = cluster.agents().map(Observer::new).collect();
-    let step = time / SAMPLES;
-    for _ in 0..SAMPLES {
-        cluster.network.run_for(step);
-        observers.iter_mut().for_each(|it| it.update(cluster));
-        if !observers.iter().all(|it| it.is_complete) {
-            figures.seconds_with_incomplete_views += step.as_secs_f64();
+    let step = case.probe_period() / SAMPLES_PER_PERIOD;
+    let mut time = Duration::ZERO;
+    while time < case.unsteady_time() + case.settling_time() {
+        let [down, up] = case.links_at(time);
+        cluster.network.set_link_between(0, 1, down);
+        cluster.network.set_link_between(1, 0, up);
+        cluster.run_for(step);
+        time += step;
+
+        let seconds = [
+            &mut figures.seconds_with_incomplete_views,
+            &mut figures.seconds_with_incomplete_tags,
+            &mut figures.seconds_with_unready_agents,
+            &mut figures.seconds_without_leader,
+            &mut figures.seconds_with_two_leaders,
+        ];
+        for (seconds, (_, is_wrong)) in seconds.into_iter().zip(sample(cluster, &mut observers)) {
+            *seconds += step.as_secs_f64() * f64::from(is_wrong);
         }
-        if !observers.iter().all(|it| it.has_all_tags) {
-            figures.seconds_with_incomplete_tags += step.as_secs_f64();
-        }
-        let leaders = cluster
-            .agents()
-            .filter_map(|it| it.election.as_ref()?.leadership());
-        if leaders.count() != 1 {
-            figures.seconds_without_one_leader += step.as_secs_f64();
-        }
-        figures.false_downs += take_false_downs(cluster) as f64 / cluster.agents().count() as f64;
+        figures.false_downs += take_false_downs(cluster) as f64 / observers.len() as f64;
     }
 
-    let Traffic { sent, received } = &*traffic.borrow();
+    let Traffic { sent, received } = traffic.take();
+    let unconverged = wait_for_convergence(cluster, &mut observers);
     Figures {
         most_bytes_sent: sent.values().copied().max().unwrap_or(0),
         most_bytes_received: received.values().copied().max().unwrap_or(0),
         all_bytes: sent.values().sum(),
+        unconverged,
+        idle_bytes_received: measure_idle_traffic(cluster, traffic),
         ..figures
     }
 }
 
-/// Drains the agents' events, and counts those that report a running process as down.
+/// Runs the cluster until nothing is wrong, for at most [`OVERTIME`]. Returns what still is.
+fn wait_for_convergence(cluster: &mut Cluster, observers: &mut [Observer]) -> Vec<&'static str> {
+    let deadline = cluster.network.now() + OVERTIME;
+    loop {
+        let faults = sample(cluster, observers).into_iter();
+        let faults: Vec<_> = faults.filter(|it| it.1).map(|it| it.0).collect();
+        if faults.is_empty() || cluster.network.now() >= deadline {
+            return faults;
+        }
+        cluster.run_for(cluster.case.probe_period());
+    }
+}
+
+fn measure_idle_traffic(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> usize {
+    let time = cluster.case.probe_period() * IDLE_PERIODS;
+    cluster.run_for(time);
+    traffic.take();
+    cluster.run_for(time);
+    let most = traffic.take().received.into_values().max();
+    most.unwrap_or(0) / IDLE_PERIODS as usize
+}
+
+/// Drains the agents' events, and counts those that report a process as down that has not failed.
 fn take_false_downs(cluster: &Cluster) -> usize {
-    let events = cluster.agents().flat_map(|agent| {
-        let mut events = agent.driver.handle().events();
-        std::iter::from_fn(move || events.try_next())
-    });
+    let events = cluster.agents().flat_map(Agent::take_events);
     events
-        .filter(|event| matches!(event, Event::MemberDown(id) if cluster.is_running(id)))
+        .filter(|event| matches!(event, Event::MemberDown(id) if !cluster.has_failed(id)))
         .count()
 }

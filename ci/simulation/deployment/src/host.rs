@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use foca_codec::CheckedEnvelope;
-use foca_core::{Config, Foca, Instant, NoBroadcasts, Setup};
+use foca_core::{Config, Event, Foca, Instant, NoBroadcasts, Setup};
 use foca_runtime::crypto::Plaintext;
 use foca_runtime::{Election, NodeConfig, NodeId, PostcardCodec};
 use foca_sim_network::Machine;
@@ -12,6 +12,12 @@ use foca_sim_network::levels::DriverMachine;
 pub(crate) struct Agent {
     pub(crate) driver: DriverMachine,
     pub(crate) election: Option<Election>,
+}
+
+impl Agent {
+    pub(crate) fn take_events(&self) -> impl Iterator<Item = Event<NodeId>> {
+        std::iter::from_fn(|| self.driver.handle().try_event())
+    }
 }
 
 pub(crate) enum Host {

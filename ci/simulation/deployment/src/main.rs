@@ -33,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let traffic = Traffic::tap(&mut cluster);
     interrupt(&mut cluster, &case);
     recover(&mut cluster, &case);
-    let figures = figures::measure(&mut cluster, case.settling_time(), &traffic);
+    let figures = figures::measure(&mut cluster, &traffic);
     println!("{}", serde_json::to_string(&figures)?);
     Ok(())
 }
@@ -42,8 +42,16 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn interrupt(cluster: &mut Cluster, case: &Case) {
     let affected = case.affected();
     let outage = match case.event {
-        Event::Join | Event::TagChange => Duration::ZERO,
+        Event::Join | Event::TagChange | Event::Leave => Duration::ZERO,
+        Event::Bufferbloat | Event::Blackouts => {
+            affected.for_each(|host| cluster.network.set_place(&addr(host), 1));
+            Duration::ZERO
+        }
         Event::Crash => {
+            affected.for_each(|host| cluster.kill(host));
+            Duration::ZERO
+        }
+        Event::PowerOff => {
             affected.for_each(|host| cluster.power_off(host));
             Duration::ZERO
         }
@@ -69,7 +77,7 @@ fn interrupt(cluster: &mut Cluster, case: &Case) {
     cluster.network.run_for(outage);
 }
 
-/// Starts or resumes the affected hosts, behind their uplinks.
+/// Puts the affected hosts behind their uplinks, and does the part of the event that needs those.
 fn recover(cluster: &mut Cluster, case: &Case) {
     for host in case.affected() {
         cluster.network.set_access(&addr(host), case.uplink());
@@ -80,7 +88,8 @@ fn recover(cluster: &mut Cluster, case: &Case) {
             Event::TagChange => cluster.change_tags(host),
             Event::Pause => cluster.network.resume(&addr(host)),
             Event::Partition => cluster.network.heal(),
-            Event::Crash => {}
+            Event::Leave => cluster.leave(host),
+            Event::Crash | Event::PowerOff | Event::Bufferbloat | Event::Blackouts => {}
         }
     }
 }
