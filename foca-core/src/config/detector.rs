@@ -105,6 +105,10 @@ pub struct Detector {
     /// If it comes back a second time, the factor rises to its maximum of four. The factor halves
     /// every 600 probe periods. Returning members that cannot be tracked are counted in
     /// `returns_forgotten`.
+    ///
+    /// A member that came back, refuted a suspicion or acked late is *unsteady* for up to 600
+    /// probes. It may then be silent for five probe periods before a confirmation declares it down.
+    /// `--cfg foca_small` omits that.
     #[doc(alias = "adaptive suspicion timeout")]
     pub patience: bool,
     /// Treats a peer's report that a member is down as a mere suspicion, until this node has listed

@@ -297,25 +297,35 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         self.down_at.is_some()
     }
 
+    /// Returns whether an `Ack` shows a delay or an outage. One for the first retry shows only that
+    /// datagrams were lost.
+    pub(crate) const fn is_late_ack(&self, number: u32) -> bool {
+        number == self.probe_number || number == self.ping.number && self.rounds > 1
+    }
+
     /// Returns the next step in confirming a failed probe. `pause` is the interval between retries,
-    /// and `relays` is the number of members available as relays.
+    /// `length_min` is the minimum time from the first retry to `Down`, and `relays` is the number
+    /// of members available as relays.
     pub(crate) fn next(
         &mut self,
         now: Instant,
         check: Check,
         pause: Duration,
+        length_min: Duration,
         relays: usize,
     ) -> Next {
         if self.down_at.is_some_and(|at| at <= now) {
             return Next::End;
         }
+
         // A round in which nothing was sent does not count.
         let is_void = relays > 0 && self.sent == 0;
         let rounds = self.rounds.saturating_sub(is_void.into());
         let public_from = check.rounds - ROUNDS_TO_REFUTE;
         let agrees = relays > 0 && self.ping.nacks.len() >= relays.min(check.quorum.into());
         if agrees && self.down_at.is_none() && rounds >= public_from {
-            let down_at = now + pause.saturating_mul(ROUNDS_TO_REFUTE.into());
+            let remaining = length_min.saturating_sub(pause.saturating_mul(rounds.into()));
+            let down_at = now + pause.saturating_mul(ROUNDS_TO_REFUTE.into()).max(remaining);
             self.down_at = Some(down_at);
             return Next::SuspectUntil(down_at);
         }
@@ -323,14 +333,11 @@ impl<I: Clone + PartialEq> Confirmation<I> {
             0 => public_from,
             _ => check.rounds.saturating_mul(2),
         };
-        let pings_fast = self.is_unreachable && self.is_agreed();
-        if rounds >= rounds_max && !pings_fast {
-            return if self.is_agreed() {
-                Next::End
-            } else {
-                Next::Suspect
-            };
+        if rounds >= rounds_max && !self.is_agreed() {
+            return Next::Suspect;
         }
+
+        let pings_fast = self.is_unreachable && self.is_agreed();
         self.rounds = rounds.saturating_add(1);
         self.sent = 0;
         self.next_round = now + pause / if pings_fast { FAST_PINGS_PER_ROUND } else { 1 };

@@ -494,3 +494,98 @@ fn nacks_restore_local_health() {
         assert_eq!(scenario.fixture.node.stats().local_health, score);
     }
 }
+
+/// Returns a scenario in which the victim has just refuted a suspicion.
+fn after_refutation(config: &Config, others: u16) -> Scenario {
+    let mut scenario = Scenario::new(config, others, RelayReply::Nack);
+    // The victim is the last, so that a limit on unsteady members would exclude it.
+    for n in (VICTIM..=others).rev() {
+        let updates = [member(n, 0, State::Suspect), member(n, 1, State::Alive)];
+        let result = scenario.fixture.deliver_with(2, Message::Gossip, &updates);
+        assert_eq!(result, Ok(()));
+    }
+    scenario
+}
+
+/// Returns the time from the victim's next failed probe to its `Down`, in tenths of a second.
+fn tenths_until_down(scenario: &mut Scenario) -> u32 {
+    scenario.fail_probe();
+    let mut tenths = 0;
+    while scenario.fixture.state(VICTIM) != Some(State::Down) {
+        scenario.advance(millis(100));
+        tenths += 1;
+    }
+    tenths
+}
+
+/// Rule: CHK-11
+#[test]
+fn member_that_refuted_gets_a_longer_confirmation() {
+    let mut steady = Scenario::new(&config(), 13, RelayReply::Nack);
+    assert_eq!(tenths_until_down(&mut steady), 50);
+    for others in [13, 200] {
+        let mut scenario = after_refutation(&config(), others);
+        assert_eq!(tenths_until_down(&mut scenario), 123, "{others} members");
+    }
+}
+
+/// Rule: CHK-11
+#[test]
+fn longer_confirmation_needs_patience_and_includes_the_pause_tolerance() {
+    let impatient = config().with(|settings| settings.detector.patience = false);
+    let mut scenario = after_refutation(&impatient.expect("valid config"), 13);
+    assert_eq!(tenths_until_down(&mut scenario), 50);
+
+    for (tolerance, tenths) in [(3, 123), (30, 350)] {
+        let tolerant = config().with(|settings| settings.pause_tolerance = seconds(tolerance));
+        let mut scenario = after_refutation(&tolerant.expect("valid config"), 13);
+        assert_eq!(tenths_until_down(&mut scenario), tenths, "{tolerance} s");
+    }
+}
+
+/// Rule: CHK-11
+#[test]
+fn member_is_steady_again_after_600_probes_or_a_restart() {
+    for (probes, tenths) in [(550, 123), (601, 50)] {
+        let mut scenario = after_refutation(&config(), 13);
+        scenario.fixture.advance_acking(seconds(3) * probes);
+        assert_eq!(tenths_until_down(&mut scenario), tenths, "{probes} probes");
+    }
+
+    let mut scenario = after_refutation(&config(), 13);
+    let restarted = [foca_core::Member::alive(id_gen(VICTIM, 1))];
+    let result = scenario
+        .fixture
+        .deliver_with(2, Message::Gossip, &restarted);
+    assert_eq!(result, Ok(()));
+    assert_eq!(tenths_until_down(&mut scenario), 50);
+}
+
+/// Rule: CHK-11
+#[test]
+fn ack_after_the_first_round_makes_a_member_unsteady() {
+    for (delay, tenths) in [(500, 50), (1_500, 123)] {
+        let mut scenario = Scenario::new(&config(), 13, RelayReply::Nack);
+        scenario.fail_probe();
+        scenario.advance(millis(delay));
+        let number = scenario.pings()[0].1;
+        scenario.deliver(VICTIM, Message::Ack { number });
+        assert_eq!(tenths_until_down(&mut scenario), tenths, "{delay} ms");
+    }
+}
+
+/// The `Ack` is for a `Ping` from before the suspicion, so it refutes nothing.
+/// Rule: CHK-2
+#[test]
+fn suspect_that_acks_late_gets_a_suspicion_timeout_to_refute() {
+    let mut scenario = Scenario::new(&config(), 13, RelayReply::Nack);
+    scenario.fail_probe();
+    scenario.advance(millis(4_500));
+    let number = scenario.pings()[0].1;
+    scenario.deliver(VICTIM, Message::Ack { number });
+
+    scenario.fixture.advance_acking(millis(19_900));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Suspect));
+    scenario.fixture.advance_acking(millis(200));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
+}

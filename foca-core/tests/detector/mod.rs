@@ -18,3 +18,4 @@ mod suspicion_backoff;
 mod suspicion_decay;
 mod toggles;
 mod unsent_probes;
+mod unsteady_links;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use foca_core::{Config, Event, Instant, Message, State, Wire};
 use support::fixture::{Fixture, index_of, receivers};
 use support::wire::Packet;
-use support::{Id, id, millis, seconds};
+use support::{Id, id, member, millis, seconds};
 
 /// The peer whose host returns port unreachable for every datagram. Relays cannot reach it either.
 const VICTIM: u16 = 1;
@@ -109,11 +109,13 @@ fn icmp_error_fails_probe_immediately() {
     assert_eq!(fixture.state(VICTIM), Some(State::Alive));
     assert_eq!(fixture.events(), []);
     // The schedule of the next probe is unchanged.
-    let pings = advance(&mut fixture, millis(3_100));
-    let next = pings
-        .iter()
-        .find(|(_, sent)| is_ping(&sent.header.message) && index_of(&sent.header.dst) != VICTIM);
-    assert_eq!(next.map(|(at, _)| *at), Some(start + seconds(3)));
+    advance(&mut fixture, millis(2_999));
+    assert_eq!(fixture.node.stats().probes_started, stats.probes_started);
+    advance(&mut fixture, millis(1));
+    assert_eq!(
+        fixture.node.stats().probes_started,
+        stats.probes_started + 1
+    );
 }
 
 /// Rule: PROBE-15
@@ -223,10 +225,11 @@ fn unreachable_suspect_is_pinged_and_can_refute() {
     advance(&mut fixture, millis(2_100));
     assert_eq!(fixture.state(VICTIM), Some(State::Suspect));
     let sent = advance(&mut fixture, millis(1_500));
-    let pings = sent
-        .iter()
-        .filter(|(_, sent)| is_ping(&sent.header.message))
-        .filter(|(_, sent)| index_of(&sent.header.dst) == VICTIM);
+    // The next probe may pick the victim too, but has another number.
+    let retry = sent.iter().find(|(_, sent)| is_ping(&sent.header.message));
+    let retry = &retry.expect("a retry").1.header;
+    assert_eq!(index_of(&retry.dst), VICTIM);
+    let pings = sent.iter().filter(|(_, sent)| sent.header == *retry);
     let moments: BTreeSet<_> = pings.clone().map(|(at, _)| *at).collect();
     assert_eq!((moments.len(), pings.count()), (8, 8));
     assert!(
@@ -250,4 +253,23 @@ fn unreachable_suspect_is_pinged_and_can_refute() {
     assert_eq!(fixture.events(), refuted);
     fixture.advance_acking(seconds(60));
     assert_eq!(fixture.events(), []);
+}
+
+/// Rule: CHK-11
+#[test]
+fn unsteady_member_with_a_closed_port_gets_no_more_time() {
+    let (mut fixture, ping) = first_ping(&config());
+    let refuted = [State::Suspect, State::Alive].map(|state| {
+        let incarnation = u32::from(state == State::Alive);
+        member(VICTIM, incarnation, state)
+    });
+    assert_eq!(fixture.deliver_with(2, Message::Gossip, &refuted), Ok(()));
+    fixture.ack_ping(&ping);
+
+    let checks = fixture.node.stats().checks_started;
+    while fixture.node.stats().checks_started == checks {
+        advance(&mut fixture, millis(100));
+    }
+    advance(&mut fixture, millis(4_100));
+    assert_eq!(fixture.state(VICTIM), Some(State::Down));
 }

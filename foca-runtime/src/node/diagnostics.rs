@@ -42,7 +42,10 @@ impl<I: Addressable> Diagnostics<I> {
             self.slow_network.on_sample(now, rtt, config);
         }
         if evidence.was_suspected && self.suspicion_log.admit(now) {
-            tracing::warn!("other members suspected this one, because its acks were late or lost");
+            tracing::warn!(
+                "other members suspected this one, because its acks were late or lost; if it is \
+                 declared down, raise `pause_tolerance` (the agent's --pause-tolerance) on all members"
+            );
         }
     }
 

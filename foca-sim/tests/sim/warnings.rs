@@ -150,14 +150,14 @@ fn views_that_diverge_again() {
         "zone-outage",
         "--level=agent",
         "--nodes=21",
-        "--seed=1",
+        "--seed=2",
     ];
     let slow = "network.access=[{ bytes_per_second_out = 4000 }]";
     assert_eq!(stderr(&run, &[]), "");
     // No sample falls into the storm.
     let warning = stderr(&run, &[slow, "sample_every=120s"]);
     let (_, rest) = warning
-        .split_once("with seed 1 they last differed ")
+        .split_once("with seed 2 they last differed ")
         .expect(&warning);
     let seconds: f64 = rest.split(' ').next().unwrap().parse().unwrap();
     assert!((10.0..85.0).contains(&seconds), "{warning}");
