@@ -146,8 +146,11 @@ impl<T: Types> Machine<T> {
         from: &T::I,
         token: u32,
     ) {
-        if !self.has_anti_entropy() || !self.sync.expects(from) {
+        if !self.has_anti_entropy() {
             return;
+        }
+        if !self.sync.expects(from) {
+            return self.sync.on_late_response(&self.config);
         }
 
         let found_here = self.apply_sync_records(now, slot);

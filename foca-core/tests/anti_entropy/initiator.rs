@@ -383,7 +383,7 @@ fn attempts(initiator: &mut Initiator, request: &Packet<Id>) -> Vec<Duration> {
 fn request_is_sent_three_times() {
     let config = Config::lan();
     let rtt = config.probe_rtt;
-    for (took, timeout) in [(1, rtt / 16), (50, millis(200)), (400, rtt)] {
+    for (took, timeout) in [(1, rtt / 16), (50, millis(200)), (400, millis(800))] {
         let mut initiator = Initiator::new(&config, 10);
         let first = initiator.next_request();
         initiator.fixture.now = initiator.fixture.now + millis(took);
@@ -410,6 +410,38 @@ fn first_request_is_not_retried() {
     let mut initiator = Initiator::new(&config, 10);
     let first = initiator.next_request();
     assert_eq!(attempts(&mut initiator, &first), [config.probe_rtt]);
+}
+
+/// Rule: REC-7
+#[test]
+fn timeout_doubles_with_each_late_response_until_a_round_trip_is_measured() {
+    let config = Config::lan();
+    let mut initiator = Initiator::new(&config, 10);
+    for (factor, is_late) in [
+        (1, false),
+        (1, true),
+        (2, false),
+        (2, true),
+        (4, true),
+        (8, true),
+        (16, true),
+        (16, true),
+    ] {
+        let first = initiator.next_request();
+        let timeouts = attempts(&mut initiator, &first);
+        assert_eq!(timeouts, [config.probe_rtt * factor]);
+        if is_late {
+            assert!(initiator.respond(&first, &[Entry::Equal]).is_none());
+        }
+    }
+
+    for (took, timeout) in [(millis(600), millis(1_200)), (millis(1), config.probe_rtt)] {
+        let first = initiator.next_request();
+        initiator.fixture.now = initiator.fixture.now + took;
+        assert!(initiator.respond(&first, &[Entry::Equal]).is_none());
+        let first = initiator.next_request();
+        assert_eq!(attempts(&mut initiator, &first), [timeout]);
+    }
 }
 
 /// A `Challenge` makes the node resend its request with the token, once per round and without an

@@ -227,7 +227,7 @@ impl JoinProgress {
                 tracing::warn!(
                     "ready, although no peer has had the same member list for {} s; this member lists {} peers, and may \
                      lead beside members that it does not know. Its seeds may have reached `members_max`, have no \
-                     anti-entropy, or respond more slowly than `probe_rtt`",
+                     anti-entropy, or need many times `probe_rtt` to respond",
                     AGREEMENT_WAIT.as_secs(),
                     foca.members().len()
                 );

@@ -156,8 +156,8 @@ fn newcomer_warns_once_if_no_member_has_room_for_it() {
 }
 
 /// Starts a newcomer with tags, and returns how long it takes to become ready.
-fn time_to_ready(net: &Net, members: &mut Vec<Member>, config: &Config) -> Duration {
-    members.insert(0, start(net, config, 100, 1, 0));
+fn time_to_ready(net: &Net, members: &mut Vec<Member>, config: &Config, n: u16) -> Duration {
+    members.insert(0, start(net, config, n, 1, 0));
     let (node, started) = (members[0].handle.clone(), net.now());
     assert!(run(net, members, 60 * SECOND, || node
         .readiness()
@@ -174,18 +174,25 @@ fn device_delays_readiness_by_its_greeting() {
         (Config::wan(), false, 2.0..4.0),
         (Config::wan(), true, 10.5..12.5),
     ] {
-        let net = Net::new();
-        let mut members = vec![start(&net, &config, 0, 1, 0), start(&net, &config, 1, 1, 0)];
-        run(&net, &mut members, 10 * config.probe_period, || false);
-        if is_dead {
-            net.cut(&[1], &[100]);
-        }
-        let took = time_to_ready(&net, &mut members, &config);
+        let mut times = [100, 101, 102, 103, 104, 105, 106].map(|newcomer| {
+            let net = Net::new();
+            let mut members = vec![start(&net, &config, 0, 1, 0), start(&net, &config, 1, 1, 0)];
+            run(&net, &mut members, 10 * config.probe_period, || false);
+            if is_dead {
+                net.cut(&[1], &[newcomer]);
+            }
+            let took = time_to_ready(&net, &mut members, &config, newcomer);
+            assert_eq!(members[0].handle.driver_stats().metadata_timeouts, 0);
+            took
+        });
+
+        // Anti-entropy picks a dead device any number of times in a row, each at a `probe_rtt`.
+        times.sort_unstable();
+        let took = times[times.len() / 2];
         assert!(
             seconds.contains(&took.as_secs_f64()),
-            "{took:?}, not {seconds:?}"
+            "{times:?}, not {seconds:?}"
         );
-        assert_eq!(members[0].handle.driver_stats().metadata_timeouts, 0);
     }
 }
 
