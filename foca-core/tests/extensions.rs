@@ -272,6 +272,28 @@ fn join_reveals_support_immediately() {
     assert_eq!(network.now(), at(60) + millis(20));
 }
 
+/// A full member challenges each ping, so a ping for each of its lists would never end.
+/// Rule: EXT-7
+#[test]
+fn list_of_a_full_member_causes_one_ping() {
+    let full = Config::lan().with(|settings| settings.members_max = 3);
+    let mut network = start_cluster(4, &full.expect("valid config"), 4, id);
+    network.run_for(seconds(30));
+    network.insert(addr(9), node(id(9), extended(&Config::lan()), 9));
+    network.with(&addr(9), |node, now| node.announce(now, &addr(0)));
+    network.run_for(seconds(10));
+
+    let received = |network: &Cluster| {
+        let stats = network.node_stats(&addr(9)).expect("node exists");
+        stats.datagrams_delivered
+    };
+    let before = received(&network);
+    network.run_for(seconds(30));
+    // Each probe gets an ack and a challenge, and the reply to that gets a list.
+    let per_probe = (received(&network) - before) / 30;
+    assert!((3..=5).contains(&per_probe), "{per_probe} datagrams");
+}
+
 /// Rule: EXT-7
 #[test]
 fn greet_reveals_support() {

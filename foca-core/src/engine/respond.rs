@@ -91,7 +91,8 @@ impl<T: Types> Machine<T> {
                 self.handle_sync_response(now, slot, &src, nonce);
             }
             Message::Feed { .. } => {
-                if self.config.has_extensions() {
+                // Only once, because a full member challenges the ping, which brings another list.
+                if self.config.has_extensions() && self.members[slot].is_extended.is_none() {
                     self.request_mark(now, slot, &src, limit);
                 }
                 self.sync_after_feed(now, src);

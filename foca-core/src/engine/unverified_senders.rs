@@ -3,7 +3,7 @@
 //! No state is kept for an unverified sender. It receives at most [`AMPLIFICATION_FACTOR`] times
 //! the bytes that it sent, because its address may be spoofed.
 
-use crate::engine::outbox::{AMPLIFICATION_FACTOR, Payload, SizeLimit};
+use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::receive::Packet;
 use crate::engine::state_machine::{Machine, Types};
 use crate::membership::reply_limit::COST_HIGH;
@@ -86,8 +86,9 @@ impl<T: Types> Machine<T> {
         // The ack keeps the sender from suspecting us, and the list lets it join through others.
         self.ack_probe(&packet);
         if has_proof && let Message::Announce { nonce, .. } = packet.header.message {
-            let feed = Message::Feed { echo: nonce };
-            self.send_with(packet.header.src, feed, Payload::AllMembers);
+            // Without a record there is no limit on the number of replies, so limit their size.
+            let limit = SizeLimit::Bytes(packet.datagram_bytes * AMPLIFICATION_FACTOR);
+            self.send(packet.header.src, Message::Feed { echo: nonce }, limit);
         }
     }
 

@@ -378,8 +378,30 @@ fn full_node_lists_its_members_for_a_verified_newcomer() {
     };
     let feed = announce(cookie);
     assert_eq!(feed.header.message, Message::Feed { echo: 7 });
-    assert_eq!(feed.members.len(), 10);
+    assert_eq!(feed.members.len(), 3);
     assert_eq!(node.member(&addr(50)), None);
+}
+
+/// A full node keeps no record of the sender, in which it could count its replies.
+/// Rule: JOIN-7, RCV-12
+#[test]
+fn list_of_a_full_node_is_at_most_three_times_the_request() {
+    let config = Config::lan().with(|settings| settings.members_max = 100);
+    let known = (1..=100).map(|n| member(n, 0, Alive));
+    let mut node = node_with_members(config.expect("valid config"), known);
+    let announce = |nonce, proof| packet(id(500), id(0), Message::Announce { nonce, proof });
+    let challenge = exchange(&mut node, NOW, &announce(7, 0)).remove(0).1;
+    let Message::Challenge { cookie, .. } = challenge.header.message else {
+        panic!("an unverified newcomer should be challenged");
+    };
+
+    // Without a nonce, the sender seems unable to fetch the rest by anti-entropy.
+    for request in [announce(7, cookie), announce(0, cookie)] {
+        let feed = exchange(&mut node, NOW, &request).remove(0).1;
+        assert!(feed.members.len() >= 3, "{feed:?}");
+        let [request, feed] = [request, feed].map(|it| it.bytes(Wire::Native).len());
+        assert!(feed <= 3 * request, "{feed} bytes for {request}");
+    }
 }
 
 /// `Wire::Foca2` does not verify the sender, so a list would amplify a forged request.
