@@ -164,7 +164,9 @@ impl<I: Identity> PathMtu<I> {
                 probing.sent += 1;
                 outbox.push(&probing.peer, Message::Check(SMALL_PROBE));
                 outbox.push(&probing.peer, Message::PaddedCheck(LARGE_PROBE));
-                self.due = now + interval;
+                // Back off while small probes get no response either, because the link may be full.
+                let unanswered = probing.sent.saturating_sub(probing.small_answered).max(1);
+                self.due = now + interval.saturating_mul(unanswered.into());
             }
             State::Probing(probing) if probing.small_answered >= PROBES / 2 => {
                 self.unreported = Some(probing.peer.id.addr().clone());

@@ -14,7 +14,7 @@ use core::time::Duration;
 
 use foca_base::random::Random;
 use foca_base::range_sums::Range;
-use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
+use foca_core::{Broadcasts, Codec, Config, Foca, Identity, Instant, Status};
 
 use crate::gossip::anti_entropy::AntiEntropy;
 use crate::gossip::greetings::Greetings;
@@ -231,8 +231,7 @@ impl<I: Identity> Replica<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
-        // Most responses arrive well within the probe timeout.
-        let timeout = PULL_TIMEOUT_MIN.max(foca.config().probe_rtt / 4);
+        let timeout = pull_timeout(foca.config());
         while let Some(request) = self.pulls.next_request(now, timeout) {
             let (key, offset) = (request.key, request.offset);
             let draw_peer = || Some(to_peer(foca.draw_extended()?, &self.store, foca.codec()));
@@ -262,6 +261,11 @@ impl<I: Identity> Replica<I> {
         self.greetings = Greetings::new(self.local_key);
         self.pulls.clear();
     }
+}
+
+/// Returns the timeout of a first request. Most responses arrive well within the probe timeout.
+pub(crate) fn pull_timeout(config: &Config) -> Duration {
+    PULL_TIMEOUT_MIN.max(config.probe_rtt / 4)
 }
 
 /// Returns the destination of an unsolicited message to a member.

@@ -121,12 +121,14 @@ impl<I: Clone + PartialEq> Partial<I> {
             && self.total == fragment.total
     }
 
-    /// Returns whether `fragment` is the last one that the most recent request asked for.
+    /// Returns whether `fragment` is the last one that the most recent request asked for, or was the
+    /// last of them to be missing.
     fn ends_response(&self, fragment: &Fragment<'_, I>) -> bool {
         let datagrams = usize::from(datagrams_from(self.requested_offset));
         let requested_end = self.requested_offset + fragment.bytes.len() * datagrams;
         let is_requested = (self.requested_offset..requested_end).contains(&fragment.offset);
-        is_requested && fragment.offset + fragment.bytes.len() >= requested_end.min(self.total)
+        let end = self.bytes.len().max(fragment.offset + fragment.bytes.len());
+        is_requested && end >= requested_end.min(self.total)
     }
 
     /// Adds a fragment, and returns whether `bytes` has grown.
@@ -288,8 +290,8 @@ impl<I: Clone + PartialEq> Pulls<I> {
         }
     }
 
-    /// Returns the next request, which times out after `timeout`, unless too many responses are in
-    /// flight.
+    /// Returns the next request, unless too many responses are in flight. `timeout` is that of a
+    /// first attempt.
     pub(crate) fn next_request(&mut self, now: Instant, timeout: Duration) -> Option<Request<I>> {
         while !self.is_window_full() {
             let key = self.queue.pop_front()?;
@@ -297,10 +299,13 @@ impl<I: Clone + PartialEq> Pulls<I> {
             let Some(pull) = pull.filter(|pull| pull.stage == Stage::Queued) else {
                 continue;
             };
+
+            // Back off, because the response may only be late. Doubling would stall lossy links.
+            pull.due = now + timeout.saturating_mul(pull.attempts.max(1).into());
+            self.next = self.next.min(pull.due);
             pull.attempts += 1;
             pull.stage = Stage::InFlight;
-            pull.due = now + timeout;
-            self.next = self.next.min(pull.due);
+
             let offset = pull.partial.as_mut().map_or(0, |partial| {
                 partial.requested_offset = partial.bytes.len();
                 partial.requested_offset
@@ -346,6 +351,14 @@ impl<I: Clone + PartialEq> Pulls<I> {
         }
         self.expected -= take(&mut pull.expected);
         pull.stage = Stage::Delayed;
+    }
+
+    /// Repeats the request in flight no sooner than at `due`.
+    pub(crate) fn extend_timeout(&mut self, key: Key, due: Instant) {
+        let pull = self.all.get_mut(&key);
+        if let Some(pull) = pull.filter(|pull| pull.stage == Stage::InFlight) {
+            pull.due = pull.due.max(due);
+        }
     }
 
     /// Adds a fragment, and returns the content once it is complete.

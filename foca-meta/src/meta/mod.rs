@@ -14,7 +14,7 @@ use crate::flush::Flush;
 use crate::gossip::Replica;
 use crate::gossip::anti_entropy::{report_unlisted, root_digest};
 use crate::meta::datagram_builder::DatagramBuilder;
-use crate::outbox::{Batch, Message, Outbox, Peer, datagrams_from};
+use crate::outbox::{Batch, Message, Outbox, Peer};
 use crate::path_mtu::PathMtu;
 use crate::query::Queries;
 use crate::response_limit::ResponseLimit;
@@ -259,7 +259,8 @@ impl<I: Identity> Meta<I> {
                 if let Some(item) = replica.store.get(want.key) {
                     self.mtu.on_request(now, from, item.digest, want.offset);
                 }
-                outbox.push(from, Message::Send(want, datagrams_from(want.offset)));
+                let datagrams = replica.patches.on_request(from.id.addr(), want);
+                outbox.push(from, Message::Send(want, datagrams));
             }
             Entry::Value(fragment) => self.values.receive(now, from, fragment, replica, foca),
             Entry::Event(event) => events.receive(now, event, replica, foca),

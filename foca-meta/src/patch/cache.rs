@@ -31,6 +31,10 @@ impl<K: Ord, V> Cache<K, V> {
         self.young.get(key).or_else(|| self.old.get(key))
     }
 
+    pub(super) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        self.young.get_mut(key).or_else(|| self.old.get_mut(key))
+    }
+
     /// Inserts a value that holds `len` bytes.
     pub(super) fn insert(&mut self, key: K, value: V, len: usize) {
         if self.young_bytes + len + ENTRY_BYTES > self.bytes_max / 2 {

@@ -8,15 +8,17 @@ mod delta;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::mem::replace;
 use core::time::Duration;
 
 use foca_base::bytes::take_u32;
 use foca_core::{Identity, Instant};
 
+use crate::outbox::datagrams_from;
 use crate::patch::cache::Cache;
 use crate::store::key::Key;
 use crate::store::{Item, Store};
-use crate::wire::entry::Content;
+use crate::wire::entry::{Content, Want};
 
 /// Maximum number of deltas in a patch, each of which costs the receiver a copy of the value.
 const DELTAS_MAX: u32 = 256;
@@ -27,13 +29,20 @@ const RETENTION: Duration = Duration::from_secs(15);
 /// Deltas and transfers may each use `values_bytes_max` divided by this.
 const STORE_FRACTION: usize = 16;
 
+/// The content that a peer is fetching in fragments.
+struct Transfer<I> {
+    content: Content<I>,
+    /// The offset in the peer's latest request.
+    requested_offset: usize,
+}
+
 /// What a node remembers of recent versions, in order to serve its peers.
 pub(crate) struct Patches<I: Identity> {
     /// The delta from the previous version, by key and version.
     deltas: Cache<(Key, u32), Arc<[u8]>>,
     /// What each peer is fetching in fragments. If it got those of the latest version instead, it
     /// would never finish a value that changes faster than it can be fetched.
-    transfers: Cache<(I::Addr, Key), Content<I>>,
+    transfers: Cache<(I::Addr, Key), Transfer<I>>,
     age_at: Instant,
 }
 
@@ -129,10 +138,29 @@ impl<I: Identity> Patches<I> {
     /// Remembers the content of which a peer has been sent the start.
     pub(crate) fn start_transfer(&mut self, to: &I::Addr, key: Key, content: Content<I>) {
         let len = content.bytes.len();
-        self.transfers.insert((to.clone(), key), content, len);
+        let transfer = Transfer {
+            content,
+            requested_offset: 0,
+        };
+        self.transfers.insert((to.clone(), key), transfer, len);
+    }
+
+    /// Records a peer's request, and returns how many datagrams it gets.
+    ///
+    /// A repeated request gets only one. Either the earlier response is still queued on a thin link,
+    /// or its first datagram was lost and the peer has kept the others.
+    pub(crate) fn on_request(&mut self, from: &I::Addr, want: Want) -> u8 {
+        let transfer = self.transfers.get_mut(&(from.clone(), want.key));
+        let previous = transfer.map(|it| replace(&mut it.requested_offset, want.offset));
+        if previous == Some(want.offset) {
+            1
+        } else {
+            datagrams_from(want.offset)
+        }
     }
 
     pub(crate) fn transfer(&self, to: &I::Addr, key: Key) -> Option<&Content<I>> {
-        self.transfers.get(&(to.clone(), key))
+        let transfer = self.transfers.get(&(to.clone(), key))?;
+        Some(&transfer.content)
     }
 }

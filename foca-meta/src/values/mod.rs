@@ -10,7 +10,7 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Member};
 
-use crate::gossip::Replica;
+use crate::gossip::{Replica, pull_timeout};
 use crate::outbox::Peer;
 use crate::store::Item;
 use crate::store::key::Key;
@@ -240,6 +240,10 @@ impl<I: Identity> Values<I> {
         if !Self::admit_fragment(key, &fragment, has_departed, replica) {
             return;
         }
+
+        // On a thin link, the rest of the response is queued behind this fragment.
+        let due = now + pull_timeout(foca.config());
+        replica.pulls.extend_timeout(key, due);
 
         foca.note_extended(&owner);
         let Some(content) = replica.pulls.assemble(key, from, fragment) else {

@@ -14,6 +14,7 @@ mod patches;
 mod queries;
 mod rate_limit;
 mod republish;
+mod slow_links;
 mod staleness;
 mod support;
 mod user_events;
