@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import select
+import threading
 from collections import deque
 from contextlib import suppress
 from math import inf
@@ -12,8 +13,11 @@ from typing import Protocol, TypeVar, overload
 
 from . import _native
 
-POLL_TIMEOUT_MAX = 1.0
-"""Longest timeout passed to a single ``poll`` call, in seconds.
+POLL_TIMEOUT_MAX = 86_400.0
+"""Longest timeout passed to a single ``poll`` call, in seconds."""
+
+SIGNAL_INTERVAL = 1.0
+"""Seconds after which a waiting main thread wakes up.
 
 Any thread can take a signal, but Python runs its handler only when the main thread wakes up.
 """
@@ -52,13 +56,14 @@ def wait(source: Source[Value], timeout: float | None = None) -> Value | None:
     """
     timeout = inf if timeout is None else checked_timeout(timeout)
     deadline = monotonic() + timeout
+    interval = SIGNAL_INTERVAL if threading.current_thread() is threading.main_thread() else inf
     queue = _borrow_queue()
     waker = queue.waker(0)
     try:
         while (value := source.poll(waker)) is None:
             if (remaining := deadline - monotonic()) <= 0:
                 return None
-            wait_until_readable(queue.fileno(), remaining)
+            wait_until_readable(queue.fileno(), min(remaining, interval))
             queue.take()
         return value
     finally:
