@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{
     ArgMatches, Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand,
@@ -18,7 +18,7 @@ use foca_runtime_tokio::{Config, Transports};
 use crate::cli::client_args as client;
 use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
-use crate::cli::effective_settings::{BIND, BIND_ADDR, Settings};
+use crate::cli::effective_settings::{BIND, BIND_ADDR, Settings, option_for_term};
 #[cfg(unix)]
 use crate::cli::handler_spec::{Handler, parse_handler, split_handlers_warning};
 use crate::cli::profile::{accept_fast, is_fast};
@@ -61,7 +61,12 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     /// Parses a command line, merged with the config file that `--config` names.
-    pub(crate) fn parse_with_config(mut line: Vec<OsString>) -> clap::error::Result<Self> {
+    pub(crate) fn parse_with_config(line: Vec<OsString>) -> clap::error::Result<Self> {
+        let is_run = line.get(1).is_some_and(|word| word == RUN);
+        Self::parse_merged(line).map_err(|error| if is_run { suggest_option(error) } else { error })
+    }
+
+    fn parse_merged(mut line: Vec<OsString>) -> clap::error::Result<Self> {
         let file = merge_config_file(&mut line)?;
         let mut command = Self::command();
         let mut matches = command.try_get_matches_from_mut(line).map_err(|error| {
@@ -92,6 +97,20 @@ impl Arguments {
         }
         Ok(arguments)
     }
+}
+
+/// Names the right option if `error` is about a term of the manual, such as `--seed`. clap suggests
+/// only options with a similar spelling.
+fn suggest_option(mut error: clap::Error) -> clap::Error {
+    if error.kind() == ErrorKind::UnknownArgument
+        && let Some(ContextValue::String(given)) = error.get(ContextKind::InvalidArg)
+        && let Some(option) = option_for_term(given.trim_start_matches('-'))
+    {
+        let option = ContextValue::String(format!("--{option}"));
+        error.insert(ContextKind::SuggestedArg, option);
+        error.remove(ContextKind::Suggested);
+    }
+    error
 }
 
 /// Inserts the config file's settings into the command line, if `--config` is given.

@@ -214,6 +214,10 @@ impl<'a> Parser<'a> {
     }
 
     fn unknown_key(&self, name: &str, value: &Value<'_>) -> String {
+        if let Some(option) = settings::option_for_term(name) {
+            return format!("unknown key {name}: did you mean {option}?");
+        }
+
         let line = ["foca-agent", "run", &format!("--{name}=")];
         let error = self.command.clone().try_get_matches_from(line).err();
         let similar = error

@@ -173,3 +173,12 @@ fn inline_table(table: &Map<String, Value>) -> String {
         .map(|(key, value)| format!("{} = {value}", Value::from(&**key)));
     format!("{{ {} }}", entries.collect::<Vec<_>>().join(", "))
 }
+
+/// Returns the option for a term that the manual uses, but that is not the option's name.
+pub(crate) fn option_for_term(term: &str) -> Option<&'static str> {
+    match term {
+        "seed" | "seeds" => Some("announce"),
+        "preset" => Some("profile"),
+        _ => None,
+    }
+}

@@ -1,6 +1,6 @@
 //! Output of `--help`, `--version` and invalid command lines.
 
-use crate::support::harness::{TIMEOUT, command, run_to_completion};
+use crate::support::harness::{TIMEOUT, command, directory, run_to_completion};
 
 fn cli(arguments: &[&str], code: i32) -> String {
     let output = run_to_completion(TIMEOUT, command(arguments));
@@ -32,6 +32,33 @@ fn help_shows_examples_and_exit_codes() {
         assert!(help.contains(what), "{what} in {help}");
     }
     assert!(cli(&["demo", "--help"], 0).contains("--members"));
+}
+
+#[test]
+fn terms_of_the_manual_fail_with_the_name_of_their_option() {
+    let file = directory("manual-terms").join("agent.toml");
+    let path = file.to_str().expect("UTF-8");
+    for (term, option) in [
+        ("seed", "announce"),
+        ("seeds", "announce"),
+        ("preset", "profile"),
+    ] {
+        let (flag, joined) = (format!("--{term}"), format!("--{term}=x"));
+        for line in [&["run", &flag, "x"][..], &["run", "127.0.0.1:0", &joined]] {
+            let error = cli(line, 2);
+            assert!(error.contains(&format!("'--{option}'")), "{error}");
+            assert!(!error.contains("as a value"), "{error}");
+        }
+
+        std::fs::write(&file, format!("{term} = 'x'")).expect("a file");
+        let error = cli(&["run", "--config", path], 2);
+        assert!(
+            error.contains(&format!("did you mean {option}?")),
+            "{error}"
+        );
+    }
+    // Only `run` has these options.
+    assert!(!cli(&["members", "--seed"], 2).contains("--announce"));
 }
 
 #[test]
