@@ -4,7 +4,7 @@
 //! [`program`] is the binary's entry point. [`Cli`] parses the options that need no secret, [`run`]
 //! and [`demo`] run on a tokio runtime, and [`Failure`] gives the exit code.
 //!
-//! The crate's README is the manual of the `foca-agent` command.
+//! The crate's README links to the manual of the `foca-agent` command.
 
 #![forbid(unsafe_code)]
 

@@ -159,8 +159,13 @@ def test_responder_outlives_the_other_lifespan_tasks() -> None:
 def test_readme_demo(run: Callable[..., Program]) -> None:
     readme = (EXAMPLES.parent / "README.md").read_text()
     code = readme.split("```python\n")[1].split("```")[0]
-    seed = run(sys.executable, "-u", "-c", code, "127.0.0.1:0")
+    seed = run(sys.executable, "-u", "-c", code, "db", "127.0.0.1:0")
     assert seed.stdout is not None
     addr = seed.stdout.readline().split()[0]
-    run(sys.executable, "-c", code, "127.0.0.1:0", addr)
-    assert " up [" in seed.stdout.readline()
+    peer = run(sys.executable, "-u", "-c", code, "web", "127.0.0.1:0", addr)
+    assert peer.stdout is not None
+    assert f"{addr} responds: b'load is 0.7'\n" in peer.stdout
+    senders = (line.split("'")[1] for line in seed.stdout if "name='hello'" in line)
+    peer_addr = next(sender for sender in senders if sender != addr)
+    peer.send_signal(signal.SIGKILL)
+    assert f"{peer_addr} down\n" in seed.stdout

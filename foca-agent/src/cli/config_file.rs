@@ -623,8 +623,8 @@ mod tests {
     #[test]
     fn files_in_the_documentation_are_valid() {
         let pages = [
-            include_str!("../../README.md"),
-            include_str!("../../../docs/OPERATING.md"),
+            include_str!("../../../docs/AGENT.md"),
+            include_str!("../../../docs/DEPLOYING.md"),
         ];
         for page in pages {
             let (_, rest) = page.split_once("```toml\n").expect("an example");

@@ -322,7 +322,7 @@ class RunningNode:
     def send_event(self, name: str, payload: bytes | str = b"") -> None:
         """Broadcast a user event to all current members, including this node.
 
-        Each of them receives it once from ``events``. Members that join later do not.
+        Each of them receives it at most once from ``events``. Members that join later do not.
 
         A burst can wait in this process for seconds. Leaving flushes it, but a process that is
         killed loses the waiting events. So does one that SIGTERM stops without a handler, as is

@@ -3,7 +3,7 @@
 //! A [`Plan`] holds the cluster and faults generated from a seed. [`check`] runs it and reports
 //! each violated [`Rule`], and [`shrink`](shrink()) searches for a smaller plan with the same
 //! violation. [`runtime`] runs such plans against `foca-runtime`. The rules are listed in
-//! `docs/SIMULATOR.md` in the repository.
+//! this crate's `CHECKS.md`.
 
 mod bad_datagrams;
 mod broadcasts;

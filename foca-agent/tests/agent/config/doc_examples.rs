@@ -6,7 +6,12 @@ use std::path::Path;
 use crate::support::harness::{TIMEOUT, command, directory, run_to_completion};
 
 /// Pages whose TOML blocks are all agent configuration.
-const PAGES: [&str; 3] = ["README.md", "../docs/HANDLERS.md", "../docs/OPERATING.md"];
+const PAGES: [&str; 4] = [
+    "../docs/AGENT.md",
+    "../docs/DEPLOYING.md",
+    "../docs/HANDLERS.md",
+    "../docs/OPERATING.md",
+];
 
 fn toml_blocks(page: &str) -> Vec<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);

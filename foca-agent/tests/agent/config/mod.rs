@@ -5,3 +5,4 @@ mod doc_examples;
 mod file;
 mod generated;
 mod invalid_options;
+mod tutorial;

@@ -1,4 +1,4 @@
-//! The rollouts in the table of `docs/OPERATING.md`, with each kind of seed list.
+//! The rollouts of `docs/DEPLOYING.md`, with each kind of seed list.
 
 use std::time::Duration;
 
