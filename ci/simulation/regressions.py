@@ -27,8 +27,8 @@ TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve() / "
 
 FURTHER_SEEDS = range(2, 9)
 
-# What the busiest host of an idle cluster may receive in a probe period. That is about 120 bytes, or
-# 500 if every probe needs a relay.
+# What the busiest host of an idle cluster may receive in a probe period. That is about 120 bytes,
+# or 500 if every probe needs a relay.
 IDLE_BYTES_MAX = 1_000
 
 PROBE_PERIOD_MS = {"fast": 100, "lan": 1_000, "wan": 5_000}
