@@ -56,11 +56,6 @@ impl Config {
         }
     }
 
-    /// Returns whether a member that was recently late gets a longer confirmation.
-    pub(crate) const fn waits_for_unsteady(&self) -> bool {
-        !cfg!(foca_small) && self.0.detector.patience
-    }
-
     /// Returns whether ICMP port unreachable errors feed into failure detection.
     pub(crate) const fn uses_port_unreachable(&self) -> bool {
         !cfg!(foca_small) && matches!(self.wire(), Wire::Native) && self.0.detector.refusals

@@ -251,6 +251,9 @@ pub(crate) struct Confirmation<I> {
     /// When to declare the probe target down. Set once a quorum of relays has failed to reach the
     /// target too, at which point the suspicion is gossiped.
     down_at: Option<Instant>,
+    /// A target that is merely silent is not declared down before this time.
+    #[cfg(not(foca_small))]
+    pub(crate) silent_until: Instant,
     /// Whether a `Ping` caused an ICMP port unreachable error.
     is_unreachable: bool,
 }
@@ -288,8 +291,16 @@ impl<I: Clone + PartialEq> Confirmation<I> {
             sent: 0,
             health_cost,
             down_at: None,
+            #[cfg(not(foca_small))]
+            silent_until: now,
             is_unreachable: false,
         }
+    }
+
+    /// Returns whether no retry has been sent yet.
+    #[cfg(not(foca_small))]
+    pub(crate) const fn is_new(&self) -> bool {
+        self.rounds == 0
     }
 
     /// Returns whether a quorum of relays has confirmed the failure.
@@ -299,19 +310,18 @@ impl<I: Clone + PartialEq> Confirmation<I> {
 
     /// Returns whether an `Ack` shows a delay or an outage. One for the first retry shows only that
     /// datagrams were lost.
+    #[cfg(not(foca_small))]
     pub(crate) const fn is_late_ack(&self, number: u32) -> bool {
         number == self.probe_number || number == self.ping.number && self.rounds > 1
     }
 
     /// Returns the next step in confirming a failed probe. `pause` is the interval between retries,
-    /// `length_min` is the minimum time from the first retry to `Down`, and `relays` is the number
-    /// of members available as relays.
+    /// and `relays` is the number of members available as relays.
     pub(crate) fn next(
         &mut self,
         now: Instant,
         check: Check,
         pause: Duration,
-        length_min: Duration,
         relays: usize,
     ) -> Next {
         if self.down_at.is_some_and(|at| at <= now) {
@@ -324,8 +334,13 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         let public_from = check.rounds - ROUNDS_TO_REFUTE;
         let agrees = relays > 0 && self.ping.nacks.len() >= relays.min(check.quorum.into());
         if agrees && self.down_at.is_none() && rounds >= public_from {
-            let remaining = length_min.saturating_sub(pause.saturating_mul(rounds.into()));
-            let down_at = now + pause.saturating_mul(ROUNDS_TO_REFUTE.into()).max(remaining);
+            let down_at = now + pause.saturating_mul(ROUNDS_TO_REFUTE.into());
+            #[cfg(not(foca_small))]
+            let down_at = if self.ping.is_port_closed {
+                down_at
+            } else {
+                down_at.max(self.silent_until)
+            };
             self.down_at = Some(down_at);
             return Next::SuspectUntil(down_at);
         }

@@ -19,10 +19,6 @@ use crate::membership::table::Slot;
 use crate::membership::update_source::Source;
 use crate::{Identity, Instant, Member, Message, State};
 
-/// Minimum length of the confirmation of an unsteady member, in tenths of a probe period. Its last
-/// retry thus comes five periods after the failed probe began.
-const UNSTEADY_TENTHS: u32 = 41;
-
 impl<T: Types> Machine<T> {
     /// Returns whether a failed probe of `target` can be confirmed through relays. That requires
     /// the feature to be enabled, and either room under `checks_max` or a confirmation for `target`
@@ -94,10 +90,12 @@ impl<T: Types> Machine<T> {
             return true;
         }
 
+        #[cfg(not(foca_small))]
+        self.extend_if_unsteady(now, slot, confirmation);
+
         let relays = self.count_relays(&confirmation.ping);
-        let length_min = self.confirmation_length_min(slot, &confirmation.ping);
         loop {
-            match confirmation.next(now, check, pause, length_min, relays) {
+            match confirmation.next(now, check, pause, relays) {
                 Next::Retry => {
                     self.send_round(check, confirmation);
                     return true;
@@ -128,32 +126,6 @@ impl<T: Types> Machine<T> {
         let pause = period.saturating_mul(times) / check.rounds_per_period.into();
         let backoff = self.members.backoff_factor(now, &self.config, slot);
         pause.saturating_mul(backoff).max(Duration::from_micros(1))
-    }
-
-    /// Returns the minimum length of a confirmation. It is zero unless the target is merely silent,
-    /// and has recently survived such a silence.
-    fn confirmation_length_min(&self, slot: Slot, ping: &Outstanding<T::I>) -> Duration {
-        let is_unsteady = self.config.waits_for_unsteady() && self.members.unsteady.contains(slot);
-        if !is_unsteady || ping.is_port_closed {
-            return Duration::ZERO;
-        }
-        let length = (self.config.probe_period / 10).saturating_mul(UNSTEADY_TENTHS);
-        length.saturating_sub(self.config.pause_tolerance)
-    }
-
-    /// Gives a member more time if its `Ack` shows that it is slow rather than down.
-    pub(crate) fn note_late_ack(&mut self, now: Instant, slot: Slot, from: &T::I, number: u32) {
-        let confirmation = self.detector.confirmations.find(from);
-        let Some(confirmation) = confirmation.filter(|known| known.is_late_ack(number)) else {
-            return;
-        };
-        self.members.unsteady.insert(slot);
-
-        // The refutation may be as slow as this `Ack`.
-        if confirmation.is_agreed() && self.members[slot].member.state == State::Suspect {
-            let end = now + self.members.pace().suspicion;
-            self.members.prolong_suspicion(slot, end);
-        }
     }
 
     /// Returns the slot of the member whose failed probe is being confirmed, unless that member has

@@ -9,6 +9,8 @@ pub(crate) mod extensions;
 pub(crate) mod gossip;
 pub(crate) mod inbox;
 pub(crate) mod join_signals;
+#[cfg(not(foca_small))]
+mod late_members;
 pub(crate) mod leave;
 pub(crate) mod outbox;
 pub(crate) mod pause_tolerance;

@@ -40,9 +40,8 @@ impl<T: Types> Machine<T> {
         let Some(slot) = self.next_to_probe(now) else {
             return;
         };
-        if self.config.waits_for_unsteady() {
-            self.members.unsteady.on_probe();
-        }
+        #[cfg(not(foca_small))]
+        self.members.unsteady.on_probe();
 
         let member = &self.members[slot].member;
         let to = member.id.clone();

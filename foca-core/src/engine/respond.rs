@@ -132,9 +132,8 @@ impl<T: Types> Machine<T> {
     }
 
     fn on_ack(&mut self, now: Instant, slot: Slot, wire: Wire, src: T::I, number: u32) {
-        if self.config.waits_for_unsteady() {
-            self.note_late_ack(now, slot, &src, number);
-        }
+        #[cfg(not(foca_small))]
+        self.note_late_ack(now, slot, &src, number);
         if !self.detector.on_ack(now, &self.config, &src, number) {
             return self.on_weak_proof(now, slot, wire, src, number);
         }

@@ -150,7 +150,7 @@ impl<T: Types> Machine<T> {
             return;
         }
         if !self.sync.expects(from) {
-            return self.sync.on_late_response(&self.config);
+            return self.sync.on_late_response();
         }
 
         let found_here = self.apply_sync_records(now, slot);

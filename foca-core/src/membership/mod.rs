@@ -13,6 +13,7 @@ pub(crate) mod ring_successors;
 pub(crate) mod suspicion;
 pub(crate) mod suspicion_backoff;
 pub(crate) mod table;
+#[cfg(not(foca_small))]
 pub(crate) mod unsteady;
 pub(crate) mod update_queue;
 pub(crate) mod update_source;

@@ -59,6 +59,7 @@ impl<I: Identity> Members<I> {
         self.updates.remove(slot, self.table[slot].ticket);
         self.table.remove(slot);
         self.backoff.forget(slot);
+        #[cfg(not(foca_small))]
         self.unsteady.remove(slot);
         if let Some(damping) = self.damping.as_mut().filter(|_| !cfg!(foca_small)) {
             damping.forget(slot);

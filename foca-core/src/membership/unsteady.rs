@@ -25,15 +25,13 @@ pub(crate) struct Unsteady {
 impl Unsteady {
     pub(crate) fn insert(&mut self, slot: Slot) {
         while self.steps.len() <= slot as usize {
-            self.steps.push(0);
+            self.steps.extend_from_slice(&[0]);
         }
         self.steps[slot as usize] = STEPS;
     }
 
     pub(super) fn remove(&mut self, slot: Slot) {
-        if !cfg!(foca_small)
-            && let Some(steps) = self.steps.get_mut(slot as usize)
-        {
+        if let Some(steps) = self.steps.get_mut(slot as usize) {
             *steps = 0;
         }
     }

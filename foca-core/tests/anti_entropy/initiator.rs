@@ -383,7 +383,7 @@ fn attempts(initiator: &mut Initiator, request: &Packet<Id>) -> Vec<Duration> {
 fn request_is_sent_three_times() {
     let config = Config::lan();
     let rtt = config.probe_rtt;
-    for (took, timeout) in [(1, rtt / 16), (50, millis(200)), (400, millis(800))] {
+    for (took, timeout) in [(1, rtt / 16), (50, millis(200)), (400, rtt)] {
         let mut initiator = Initiator::new(&config, 10);
         let first = initiator.next_request();
         initiator.fixture.now = initiator.fixture.now + millis(took);
@@ -414,7 +414,7 @@ fn first_request_is_not_retried() {
 
 /// Rule: REC-7
 #[test]
-fn timeout_doubles_with_each_late_response_until_a_round_trip_is_measured() {
+fn timeout_doubles_with_each_late_response_until_one_is_prompt() {
     let config = Config::lan();
     let mut initiator = Initiator::new(&config, 10);
     for (factor, is_late) in [
@@ -435,7 +435,7 @@ fn timeout_doubles_with_each_late_response_until_a_round_trip_is_measured() {
         }
     }
 
-    for (took, timeout) in [(millis(600), millis(1_200)), (millis(1), config.probe_rtt)] {
+    for (took, timeout) in [(millis(600), seconds(8)), (millis(499), config.probe_rtt)] {
         let first = initiator.next_request();
         initiator.fixture.now = initiator.fixture.now + took;
         assert!(initiator.respond(&first, &[Entry::Equal]).is_none());
