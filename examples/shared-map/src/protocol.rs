@@ -29,6 +29,10 @@ const PUSH_BYTES: usize = 512 << 10;
 /// The size of a fetched batch. Each costs several round trips, until its window has grown.
 const FETCH_BYTES: usize = 3 << 20;
 
+/// The size after a failure, because one late part discards a whole batch. Smaller batches are
+/// slower on a lossy link too: each waits for its unluckiest part.
+const RETRY_BYTES: usize = 512 << 10;
+
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A `Fetch` gets its response only once the records have arrived.
@@ -42,6 +46,8 @@ pub(crate) struct Protocol {
     pub(crate) queries: Arc<LargeQueries>,
     /// The peers whose `Fetch` is in progress. Each may have one, because a batch takes memory.
     fetching: Mutex<BTreeSet<NodeId>>,
+    /// The peers that get small batches until they have all, because one has failed.
+    retrying: Mutex<BTreeSet<NodeId>>,
 }
 
 impl Protocol {
@@ -51,6 +57,7 @@ impl Protocol {
             outbox,
             queries,
             fetching: Mutex::default(),
+            retrying: Mutex::default(),
         }
     }
 
@@ -187,16 +194,25 @@ impl Protocol {
             return Err("an earlier fetch is still in progress".into());
         }
 
+        let is_retry = self.retrying.lock().expect("not poisoned").remove(&peer);
+        let bytes_max = if is_retry { RETRY_BYTES } else { FETCH_BYTES };
+
         // Newest first, so that a concurrent push does not send the same records.
         let (batch, has_more) = {
             let store = self.replica.store();
             let ids = store.ids_in(&range).rev();
             let mut missing = ids.filter(|id| !known.contains(&id.hash));
-            let batch = self.batch(&store, &mut missing, FETCH_BYTES);
+            let batch = self.batch(&store, &mut missing, bytes_max);
             (batch, missing.next().is_some())
         };
         let sent = self.send(peer, &batch).await;
         self.fetching.lock().expect("not poisoned").remove(&peer);
+        if sent.is_err() || (is_retry && has_more) {
+            let active = self.peers();
+            let mut retrying = self.retrying.lock().expect("not poisoned");
+            retrying.retain(|peer| active.contains_key(peer));
+            retrying.insert(peer);
+        }
         sent?;
 
         // These records need no push any more.

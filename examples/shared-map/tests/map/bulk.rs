@@ -3,7 +3,7 @@
 
 use foca_sim::Link;
 
-use crate::cluster::{Cluster, link};
+use crate::cluster::{Cluster, link, secs};
 
 /// Returns the seconds until a newcomer is synced with 10,000 entries.
 fn seconds_to_fill(seed: u64, link: Link) -> f64 {
@@ -32,4 +32,13 @@ fn newcomer_on_a_lossy_link() {
         println!("{loss_percent} % loss: {seconds:?}");
         assert!(seconds[1] <= median_max);
     }
+}
+
+#[test]
+fn newcomer_at_30_percent_loss() {
+    let mut cluster = Cluster::new(1, link(30, 0)).with_members(1);
+    cluster.write(0, 10_000);
+    cluster.start(1);
+    let time = cluster.until(secs(900), Cluster::is_complete);
+    println!("30 % loss: {time:?}");
 }
