@@ -213,6 +213,17 @@ def test_crash_in_a_lossy_cluster_that_always_has_a_suspect(case, crashes, old):
         assert ("foca_members", {"state": "suspect"}, 0) not in samples
 
 
+def test_isolated_host_does_not_hide_a_crash_in_a_lossy_cluster(case):
+    """It ends up alone, and so is the only one without a suspect."""
+    cluster, hosts = case.cluster(8, loss_percent=20)
+    scrape_only(hosts, 0, 1, 6)
+    for host in hosts[:2]:
+        host.suspect = hosts[2]
+    cut_off(hosts[6:7])
+    hosts[7].crash()
+    case.expect([*down(*hosts[6:]), Alert("ClusterSplit", cluster)], (7, 9))
+
+
 @pytest.mark.parametrize("seconds, period", [(35, 60), (130, 150), (120, 240)])
 def test_host_keeps_failing(case, seconds, period):
     """It flaps, or crashes with a backoff. One alert covers all cycles."""
