@@ -1,6 +1,6 @@
 //! Runs real nodes through a schedule of faults in virtual time, and prints their metrics.
 //!
-//! It reads a [`Schedule`] as JSON from stdin, and prints a JSON array of samples for each scrape.
+//! It reads a `Schedule` as JSON from stdin, and prints a JSON array of samples for each scrape.
 //! The tests of the alert rules give those to `promtool`.
 
 use std::collections::BTreeSet;
