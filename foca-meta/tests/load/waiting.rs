@@ -276,14 +276,15 @@ fn distant_overloaded_peer_spends_its_time_on_queries_that_succeed() {
         (&[Rate(640)][..], Concurrent(millis(100)), seconds(5), 260),
         (&[Rate(25); 4], Serial(millis(20)), seconds(2), 20),
     ] {
-        let mut world = World::new(Plan {
+        let plan = Plan {
             timeout,
             handler,
-            ..Plan::new(callers, 16).with_link(150, 5)
-        });
-        world.run(6);
-        let period = world.run(10);
-        assert!(period.rate() >= rate, "{handler:?} {period:?}");
+            ..Plan::new(callers, 16)
+        };
+        // The rate of a single run varies by a third.
+        let rates: Vec<_> = distant_lossy_runs(plan).map(|it| it.rate()).collect();
+        let mean = rates.iter().sum::<u64>() / rates.len() as u64;
+        assert!(mean >= rate, "{handler:?} {rates:?}");
     }
 }
 
