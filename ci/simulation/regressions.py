@@ -117,6 +117,10 @@ LIMITS = [
         "`fast` needs a faster uplink than 64 kbit/s",
     ),
     Limit(
+        lambda case: case.is_far and case.uplink_kbit == 64 and case.tag_bytes >= 10_000,
+        "large tags on a link that is both thin and far need `wan`",
+    ),
+    Limit(
         lambda case: case.event in STARTS and case.affected >= 8 and case.uplink_kbit == 64,
         "a mass start needs a faster uplink than 64 kbit/s",
     ),
