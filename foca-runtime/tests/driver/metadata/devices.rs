@@ -174,7 +174,7 @@ fn device_delays_readiness_by_its_greeting() {
         (Config::wan(), false, 2.0..4.0),
         (Config::wan(), true, 10.5..12.5),
     ] {
-        let mut times = [100, 101, 102, 103, 104, 105, 106].map(|newcomer| {
+        let times = [100, 101, 102, 103, 104, 105, 106].map(|newcomer| {
             let net = Net::new();
             let mut members = vec![start(&net, &config, 0, 1, 0), start(&net, &config, 1, 1, 0)];
             run(&net, &mut members, 10 * config.probe_period, || false);
@@ -186,9 +186,9 @@ fn device_delays_readiness_by_its_greeting() {
             took
         });
 
-        // Anti-entropy picks a dead device any number of times in a row, each at a `probe_rtt`.
-        times.sort_unstable();
-        let took = times[times.len() / 2];
+        // The greeting alone decides the fastest run. In others, anti-entropy picks the dead device
+        // several times in a row, and waits a `probe_rtt` each time.
+        let took = times.iter().min().unwrap();
         assert!(
             seconds.contains(&took.as_secs_f64()),
             "{times:?}, not {seconds:?}"
