@@ -105,8 +105,8 @@ TRADE_OFFS = [
         "1bcf7847",
         ["all_bytes"],
         lambda case: case.is_far and case.event in STARTS,
-        lambda case: Margin(2, 50_000),
-        "anti-entropy completes at round trips above `probe_rtt`",
+        lambda case: Margin(3, 50_000),
+        "anti-entropy and large tags get through at round trips above `probe_rtt`",
     ),
 ]
 
