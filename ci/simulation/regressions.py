@@ -108,6 +108,14 @@ TRADE_OFFS = [
         lambda case: Margin(3, 50_000),
         "anti-entropy and large tags get through at round trips above `probe_rtt`",
     ),
+    # Among 1,000 members, the gossip about them doubles the traffic while the link is bad.
+    TradeOff(
+        "1bcf7847",
+        ["all_bytes"],
+        lambda case: case.event == "bufferbloat",
+        lambda case: Margin(2.5, 50_000),
+        "late members keep refuting suspicions instead of being declared down",
+    ),
 ]
 
 # docs/PERFORMANCE.md states these under "Sizing".
