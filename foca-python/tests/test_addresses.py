@@ -60,7 +60,7 @@ def test_only_address_is_used_while_the_seed_does_not_resolve(
     program = host("""
 import subprocess
 
-logging.basicConfig(stream=sys.stdout)
+logging.basicConfig()
 try:
     blocking.join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0)
 except TimeoutError as error:
@@ -69,9 +69,9 @@ subprocess.run("ip addr flush dev eth1".split(), check=True)
 with blocking.join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0) as node:
     print("ready as", node.ready(60)[0].addr)
 """)
-    output = program.communicate(timeout=60)[0]
+    output, log = program.communicate(timeout=60)
     assert output.startswith("set `advertise` to")
-    assert "the seed cache.invalid:7946 does not resolve" in output
+    assert "the seed cache.invalid:7946 does not resolve" in log
     assert "ready as 10.0.0.5:7946" in output
 
 
