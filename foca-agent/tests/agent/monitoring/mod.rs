@@ -1,4 +1,4 @@
-//! What an agent reports over HTTP.
+//! The HTTP listener, metrics and lasting faults.
 
 mod faults;
 mod http;
