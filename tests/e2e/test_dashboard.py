@@ -96,6 +96,8 @@ def departures(browser, cluster):
     browser.expect("h1", f"4 members answer; web9 is draining; {HOSTILE} has left")
     cluster.agents["web10"].kill()
     browser.expect("h1", "web10 is down")
+    # The page fetches the events before the members, so they can be one refresh behind.
+    expect_line(browser, "#log li", "web10 went down")
 
 
 @pytest.fixture
@@ -203,7 +205,6 @@ def test_departures(browser: Browser) -> None:
     browser.expect("#rows .status", "down", "draining", "left", "alive", "alive")
     browser.expect("#groups :is(.state, small)", "1 of 2 draining", "", "1 of 3 down", "1 left")
     browser.expect(":focus", "web10")
-    expect_line(browser, "#log li", "web10 went down")
     assert browser.texts("#timeline .lane a")[0] == "web10"
     assert len(browser.texts("#timeline .axis time")) >= 2
     check_layout(browser, "5-failing")
