@@ -67,12 +67,15 @@ except TimeoutError as error:
     print(error)
 subprocess.run("ip addr flush dev eth1".split(), check=True)
 with blocking.join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0) as node:
-    print("ready as", node.ready(60)[0].addr)
+    print("ready as", node.ready(60)[0].addr, flush=True)
+    # An exit would not wait for the thread that logs.
+    signal.pause()
 """)
-    output, log = program.communicate(timeout=60)
-    assert output.startswith("set `advertise` to")
-    assert "the seed cache.invalid:7946 does not resolve" in log
-    assert "ready as 10.0.0.5:7946" in output
+    assert program.stdout is not None
+    assert program.stderr is not None
+    assert program.stdout.readline().startswith("set `advertise` to")
+    assert program.stdout.readline() == "ready as 10.0.0.5:7946\n"
+    assert any("the seed cache.invalid:7946 does not resolve" in line for line in program.stderr)
 
 
 def test_waiting_for_a_route_is_logged_and_interruptible(host: Callable[[str], Program]) -> None:

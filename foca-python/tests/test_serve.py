@@ -129,8 +129,11 @@ def test_overload_refuses_only_queries_that_wait_and_warns_once(
             results = await send(("e", 0.5, 60), ("a", 0, 60), ("a", 0, 60), ("f", 0, 60))
             assert ["overloaded" in result for result in results] == [False, True, True, False]
             assert node.stats()["serve_refused"] == refused + 2
-            await asyncio.sleep(0.5)
-            assert await send(("a", 0, 60)) == ["b''"]
+
+            # The thread becomes free only after its response, so the next query may still wait.
+            while (results := await send(("a", 0, 60))) != ["b''"]:
+                assert "overloaded" in results[0]
+                await asyncio.sleep(0.1)
 
     asyncio.run(asyncio.wait_for(main(), 60))
     assert caplog.text.count("refusing queries") == caplog.text.count("timed out") == 1
