@@ -105,7 +105,7 @@ def test_every_agent_stops(case, name):
     """Neither another cluster nor an application that still runs hides it."""
     cluster, hosts = case.cluster(8, name)
     case.cluster(3, "staging")
-    hosts[7].is_agent = hosts[7].retains_departed = False
+    hosts[7].is_agent = False
     for host in hosts[:7]:
         host.leave(START, 20 * MINUTE)
     case.expect([Alert("ClusterUnreachable", cluster)], (4, 19), ended=21)
@@ -271,7 +271,7 @@ def test_clusters_cannot_be_told_apart(case):
 def test_blocked_application_keeps_its_old_view(case):
     cluster, hosts = case.cluster(3)
     hosts[0].is_blocked = True
-    hosts[0].is_agent = hosts[0].retains_departed = False
+    hosts[0].is_agent = False
     hosts[1].crash()
     case.expect([*down(*hosts[:2]), Alert("ClusterSplit", cluster)], (5, 8))
 
@@ -409,7 +409,7 @@ def test_applications(case):
     _, batch = case.cluster(2, "batch")
     _, [web] = case.cluster(1, "web")
     for host in [*mixed[:2], *batch, web]:
-        host.is_agent = host.retains_departed = False
+        host.is_agent = False
     roll_out(mixed)
     for host in batch:
         host.leave()

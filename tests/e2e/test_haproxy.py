@@ -20,6 +20,11 @@ from support.waiting import call, wait
 pytestmark = pytest.mark.needs("haproxy", "jq", "socat", "nft", "openssl", "setpriv")
 
 
+def request():
+    with urllib.request.urlopen("http://127.0.0.1:8080/", timeout=30) as response:
+        return response.status
+
+
 class Site:
     """Web servers behind HAProxy, and a client that sends requests continuously."""
 
@@ -60,7 +65,7 @@ class Site:
     def send_requests(self):
         while not self.closed.wait(0.002):
             try:
-                urllib.request.urlopen("http://127.0.0.1:8080/", timeout=30).close()
+                request()
             except OSError as error:
                 self.failures.append(error)
 
@@ -86,6 +91,14 @@ def documented(kind, prefix):
     return text
 
 
+def run_script(members, exit_code=0):
+    """Runs the handler's script without an agent, and returns its stderr."""
+    text = json.dumps({"members": members})
+    run = subprocess.run(["./haproxy.sh"], input=text, text=True, capture_output=True)
+    assert run.returncode == exit_code, run
+    return run.stderr
+
+
 def check_bad_tags():
     """The example skips invalid tags, because one bad line would block every later update."""
     valid = ["10.0.0.1:1", "10.0.0.2:8080", "192.168.249.255:65535"]
@@ -108,24 +121,14 @@ def check_bad_tags():
         for number, tag in enumerate(valid + invalid + valid)
     ]
     members.append({"addr": "10.0.0.9:7946", "state": "alive", "tags": {}})
-    subprocess.run(
-        ["./haproxy.sh"],
-        input=json.dumps({"members": members}),
-        text=True,
-        check=True,
-        stdout=subprocess.DEVNULL,
-    )
+    run_script(members)
     servers = re.findall(
         r"^  server \S+ (.*) check$", Path("haproxy.cfg").read_text(), re.MULTILINE
     )
     assert servers == valid, servers
 
     before = Path("haproxy.cfg").read_text()
-    empty = subprocess.run(
-        ["./haproxy.sh"], input='{"members": []}', text=True, check=False, capture_output=True
-    )
-    assert empty.returncode == 1, empty
-    assert "no server matches" in empty.stderr, empty
+    assert "no server matches" in run_script([], exit_code=1)
     assert Path("haproxy.cfg").read_text() == before
 
 
@@ -313,21 +316,15 @@ def start_haproxy(processes, defaults):
     return haproxy
 
 
-def run_script(*hosts):
-    members = [{"tags": {"http": f"127.0.0.{host}:8080"}} for host in hosts]
-    subprocess.run(["./haproxy.sh"], input=json.dumps({"members": members}), text=True, check=True)
-
-
-def request():
-    with urllib.request.urlopen("http://127.0.0.1:8080/", timeout=30) as response:
-        return response.status
+def set_servers(*hosts):
+    run_script([{"tags": {"http": f"127.0.0.{host}:8080"}} for host in hosts])
 
 
 def test_tls_to_the_servers_can_be_enabled(site, processes):
     """The saved state of the servers must not override `base.cfg`."""
     defaults = install_balancer()
     haproxy = start_haproxy(processes, defaults)
-    run_script(3, 4)
+    set_servers(3, 4)
     wait("a request succeeds", request)
 
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -336,7 +333,7 @@ def test_tls_to_the_servers_can_be_enabled(site, processes):
         server.socket = tls.wrap_socket(server.socket, server_side=True)
     with open("base.cfg", "a") as base:
         base.write("  default-server ssl verify none\n")
-    run_script(3, 4)
+    set_servers(3, 4)
     wait("a request succeeds after the reload", request, timeout=30)
 
     haproxy.terminate()
@@ -348,9 +345,9 @@ def test_tls_to_the_servers_can_be_enabled(site, processes):
 def test_manual_reload_does_not_restore_old_failures(site, processes):
     start_haproxy(processes, install_balancer())
     site.reused = {3, 4, 5}
-    run_script(3, 4, 5)
+    set_servers(3, 4, 5)
     wait("all servers are down", lambda: not healthy_servers())
-    run_script(3, 4)
+    set_servers(3, 4)
     site.reused = set()
     wait("they are up", lambda: healthy_servers() == {3, 4})
 

@@ -24,7 +24,6 @@ pytestmark = pytest.mark.needs("git")
 REPOSITORY = "https://example.test/foca"
 VERSION = "1.2.3"
 PARTS = ["part-a", "part-b", "part-c"]
-TIMEOUT = 600
 
 
 def third_party_index(metadata: Json) -> list[Json]:
@@ -130,9 +129,7 @@ class Release:
             environment["UV_PUBLISH_TOKEN"] = self.token
         command = [self.root / "ci/release/publish.py", self.work, "--registry=mock", *options]
         command += ["--config=source.crates-io.replace-with='mock'"]
-        run = subprocess.run(
-            command, env=environment, capture_output=True, text=True, timeout=TIMEOUT
-        )
+        run = subprocess.run(command, env=environment, capture_output=True, text=True)
         output = f"{run.stdout}{run.stderr}uploaded: {self.registry.crates}"
         is_expected = all(error in run.stderr for error in errors)
         assert (run.returncode != 0) == bool(errors) and is_expected, output

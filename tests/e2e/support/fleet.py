@@ -60,7 +60,6 @@ class Host:
     suspect: "Host | None" = None
     # That release counts suspects towards a majority, and does not export their number.
     is_0_1_9: bool = False
-    retains_departed: bool = True
     created: int = CREATED
     forgotten: int | None = None
     clock_error: int = 0
@@ -119,7 +118,7 @@ class Host:
                 "addr": self.addr,
                 "name": self.name,
                 "seeds": reachable[:3],
-                "retains_departed": self.retains_departed,
+                "retains_departed": self.is_agent,
                 "random_seed": self.cluster.seed << 8 | self.cluster.hosts.index(self),
             }
             yield now, {"start": process}

@@ -34,9 +34,8 @@ def expect(what: str, probe: Callable[[], Any], expected: object, timeout: float
     wait(f"{what} is {expected!r}", probe, timeout, lambda found: found == expected)
 
 
-def call(url: str, body: object = None, method: str | None = None) -> Any:
+def call(url: str, body: object = None) -> Any:
     """Sends a GET, or a POST if there is a body, and returns the JSON response."""
     data = None if body is None else json.dumps(body).encode()
-    request = urllib.request.Request(url, data, method=method)
-    with urllib.request.urlopen(request, timeout=TIMEOUT) as response:
+    with urllib.request.urlopen(url, data, timeout=TIMEOUT) as response:
         return json.load(response)
