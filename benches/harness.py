@@ -14,6 +14,7 @@ import secrets
 import shutil
 import signal
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -206,6 +207,8 @@ class SerfAgent(Agent):
 
 Args = argparse.Namespace
 Cluster = list[FocaAgent] | list[SerfAgent]
+# The label of a row with its unit, and one measured value.
+Samples = Iterator[tuple[str, float]]
 
 
 def first_event(agent: Agent, peer: Agent, since: float, states: set[str]) -> float | None:
@@ -353,6 +356,10 @@ def require(parser: argparse.ArgumentParser, *programs: str) -> None:
 
 def format_value(value: float) -> str:
     return f"over {TIMEOUT_SECONDS}" if value == math.inf else f"{value:.3g}"
+
+
+def median_and_worst(values: list[float]) -> str:
+    return f"{format_value(statistics.median(values))} ({format_value(max(values))})"
 
 
 def stop(*_: object) -> None:

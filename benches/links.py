@@ -17,7 +17,6 @@ import multiprocessing
 import os
 import pathlib
 import random
-import statistics
 import subprocess
 import tempfile
 import threading
@@ -28,11 +27,12 @@ from typing import NamedTuple
 from harness import (
     FIRST_PORT,
     FocaAgent,
+    Samples,
     SerfAgent,
     argument_parser,
     enter_namespace,
     first_event,
-    format_value,
+    median_and_worst,
     poll,
     require,
 )
@@ -54,7 +54,6 @@ READY, TAG, EVENT = "a newcomer is ready, s", "a tag change, s", "an event, s"
 CRASH, SILENT = "`kill -9`, s", "a silent host, s"
 
 Member = FocaAgent | SerfAgent
-Samples = Iterator[tuple[str, float]]
 
 
 def bufferbloat(seconds: float, is_uplink: bool) -> float:
@@ -291,10 +290,7 @@ def print_table(samples: dict[tuple[str, str, str], list[float]]) -> None:
     print(f"| median (worst) | | {' | '.join(LINKS)} |\n|---|---|{'---:|' * len(LINKS)}")
     for row in [DOWNS, CRASH, SILENT, READY, TAG, EVENT, TRAFFIC]:
         for label, program in [(f" {row}", "ours"), ("", "serf")]:
-            cells = [
-                f"{format_value(statistics.median(values))} ({format_value(max(values))})"
-                for values in (samples[program, link, row] for link in LINKS)
-            ]
+            cells = [median_and_worst(samples[program, link, row]) for link in LINKS]
             print(f"|{label} | {program} | {' | '.join(cells)} |")
 
 

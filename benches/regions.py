@@ -15,7 +15,6 @@ import pathlib
 import random
 import re
 import socket
-import statistics
 import struct
 import subprocess
 import tempfile
@@ -28,11 +27,12 @@ from harness import (
     SEEDS,
     Cluster,
     FocaAgent,
+    Samples,
     SerfAgent,
     argument_parser,
     detect_crash,
     enter_namespace,
-    format_value,
+    median_and_worst,
     name,
     require,
     start_cluster,
@@ -47,8 +47,6 @@ ROUND_TRIPS = [[0.001, 0.070, 0.150], [0.070, 0.001, 0.250], [0.150, 0.250, 0.00
 NEAR_HOST, FAR_HOST = "10.1.0.1", "10.1.0.2"
 FAR_SEEDS = [seed.replace("127.0.0.1", FAR_HOST) for seed in SEEDS]
 IP_HEADER_BYTES, ICMP_HEADER_BYTES = 20, 8
-
-Samples = Iterator[tuple[str, float]]
 
 
 def round_trip(port: int, other: int) -> float:
@@ -163,10 +161,7 @@ def main() -> None:
                     rows.setdefault(label, {}).setdefault(kind, []).append(value)
     print("| median (worst) | ours | serf |\n|---|---:|---:|")
     for label, columns in rows.items():
-        cells = [
-            f"{format_value(statistics.median(values))} ({format_value(max(values))})"
-            for values in columns.values()
-        ]
+        cells = map(median_and_worst, columns.values())
         print(f"| {label} | {' | '.join(cells)} |")
     print(f"\n{lateness}")
 

@@ -35,6 +35,7 @@ from harness import (
     Args,
     Cluster,
     FocaAgent,
+    Samples,
     argument_parser,
     cluster,
     cpu_seconds,
@@ -61,8 +62,6 @@ PAUSED_AGENTS_MAX = 20
 PAUSE_TOLERANCE = "--pause-tolerance=10s"
 
 Process = subprocess.Popen[bytes]
-# The label of a row with its unit, and one measured value.
-Samples = Iterator[tuple[str, float]]
 
 
 def cold_start(args: Args) -> Samples:
