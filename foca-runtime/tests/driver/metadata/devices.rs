@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use foca_runtime::Config;
 use foca_runtime::metadata::MetaSettings;
+use foca_runtime::{Config, Readiness};
 
 use crate::support::log::Log;
 use crate::support::sim::{Member, Net};
@@ -155,14 +155,14 @@ fn newcomer_warns_once_if_no_member_has_room_for_it() {
     }
 }
 
-/// Starts a newcomer with tags, and returns how long it takes to become ready.
-fn time_to_ready(net: &Net, members: &mut Vec<Member>, config: &Config, n: u16) -> Duration {
+/// Starts a newcomer with tags, and returns how long it takes to have the members and to be ready.
+fn join_times(net: &Net, members: &mut Vec<Member>, config: &Config, n: u16) -> [Duration; 2] {
     members.insert(0, start(net, config, n, 1, 0));
     let (node, started) = (members[0].handle.clone(), net.now());
-    assert!(run(net, members, 60 * SECOND, || node
-        .readiness()
-        .is_ready()));
-    net.now().duration_since(started)
+    [Readiness::AwaitingMetadata, Readiness::Ready].map(|step| {
+        assert!(run(net, members, 60 * SECOND, || node.readiness() == step));
+        net.now().duration_since(started)
+    })
 }
 
 /// The README states these times.
@@ -181,7 +181,9 @@ fn device_delays_readiness_by_its_greeting() {
             if is_dead {
                 net.cut(&[1], &[newcomer]);
             }
-            let took = time_to_ready(&net, &mut members, &config, newcomer);
+            let [listed, took] = join_times(&net, &mut members, &config, newcomer);
+            let last_step = took.abs_diff(listed);
+            assert!(last_step.as_secs_f64() < seconds.end, "{last_step:?}");
             assert_eq!(members[0].handle.driver_stats().metadata_timeouts, 0);
             took
         });
