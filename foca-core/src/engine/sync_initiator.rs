@@ -34,8 +34,10 @@ impl<T: Types> Machine<T> {
     /// Schedules an anti-entropy round with a member that returned from `Down`, because it may have
     /// been in another partition.
     pub(crate) fn sync_with_returned(&mut self, now: Instant, id: &T::I) {
-        self.sync.next_peer = Some(id.clone());
-        self.schedule_sync(now);
+        if !cfg!(foca_small) {
+            self.sync.next_peer = Some(id.clone());
+            self.schedule_sync(now);
+        }
     }
 
     /// Abandons the current anti-entropy round and starts another immediately, preferably with
