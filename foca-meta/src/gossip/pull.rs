@@ -293,6 +293,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
     /// Returns the next request, unless too many responses are in flight. `timeout` is that of a
     /// first attempt.
     pub(crate) fn next_request(&mut self, now: Instant, timeout: Duration) -> Option<Request<I>> {
+        let windows = (self.all.len() / EXPECTED_MAX).max(1);
         while !self.is_window_full() {
             let key = self.queue.pop_front()?;
             let pull = self.all.get_mut(&key);
@@ -301,7 +302,9 @@ impl<I: Clone + PartialEq> Pulls<I> {
             };
 
             // Back off, because the response may only be late. Doubling would stall lossy links.
-            pull.due = now + timeout.saturating_mul(pull.attempts.max(1).into());
+            // A long queue already spaces the attempts, and all of it waits for this timeout.
+            let backoff = (usize::from(pull.attempts) / windows).max(1);
+            pull.due = now + timeout.saturating_mul(backoff as u32);
             self.next = self.next.min(pull.due);
             pull.attempts += 1;
             pull.stage = Stage::InFlight;
@@ -469,6 +472,32 @@ mod tests {
     use super::*;
 
     const TIMEOUT: Duration = Duration::from_millis(100);
+
+    /// Rule: META-10
+    #[test]
+    fn backoff_of_unanswered_requests_does_not_stall_a_new_one() {
+        let from = Peer::unsolicited(1);
+        for unanswered in [64, 127, 200, 640] {
+            // One timeout for each window in the queue, and two of the longest backoff.
+            let wait_max = unanswered as u32 / 64 + 2 * 7;
+            for announced_at in 0..80 {
+                let mut pulls = Pulls::new();
+                for key in 1..=unanswered {
+                    pulls.add_announced(key, 1, &from, true);
+                }
+
+                let is_requested = (0..=announced_at + wait_max).any(|timeouts| {
+                    let now = Instant::ZERO + TIMEOUT * timeouts;
+                    pulls.handle_timeout(now);
+                    if timeouts == announced_at {
+                        pulls.add_announced(0, 1, &from, true);
+                    }
+                    core::iter::from_fn(|| pulls.next_request(now, TIMEOUT)).any(|it| it.key == 0)
+                });
+                assert!(is_requested, "behind {unanswered}, at {announced_at}");
+            }
+        }
+    }
 
     /// Rule: META-11
     #[test]
