@@ -34,6 +34,7 @@ impl<T: Types> Machine<T> {
     /// Schedules an anti-entropy round with a member that returned from `Down`, because it may have
     /// been in another partition.
     pub(crate) fn sync_with_returned(&mut self, now: Instant, id: &T::I) {
+        // A small build has no anti-entropy, so this would only cost flash.
         if !cfg!(foca_small) {
             self.sync.next_peer = Some(id.clone());
             self.schedule_sync(now);
