@@ -3,9 +3,9 @@
 use foca_core::Config;
 use serde_json::Value;
 
-const LATEST: &str = include_str!("settings/1bcf7847.json");
+const LATEST: &str = include_str!("settings/6c314f33.json");
 
-const RELEASES: [&str; 12] = [
+const RELEASES: [&str; 13] = [
     include_str!("settings/52e86ea.json"),
     include_str!("settings/4434260.json"),
     include_str!("settings/e907e2d.json"),
@@ -17,6 +17,7 @@ const RELEASES: [&str; 12] = [
     include_str!("settings/0856805f.json"),
     include_str!("settings/982e5914.json"),
     include_str!("settings/d79a4ebe.json"),
+    include_str!("settings/1bcf7847.json"),
     LATEST,
 ];
 
