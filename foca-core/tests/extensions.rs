@@ -238,7 +238,8 @@ fn mark_is_sent_under_constant_updates() {
     for round in 0..2_000_u32 {
         network.with(&addr((round % 6) as u16), |node, now| {
             let update = Member::alive(id(1_000 + (round % 50) as u16));
-            let state = [State::Alive, State::Down][(round / 50 % 2) as usize];
+            // Invented members would be suspected, and a ping of a suspect never has the mark.
+            let state = State::Down;
             let incarnation = round / 50;
             node.merge(
                 now,
@@ -257,6 +258,7 @@ fn mark_is_sent_under_constant_updates() {
         .filter(|datagram| datagram.ends_with(&[0, 0]))
         .count();
     assert!(bare * 16 > pings.len(), "{bare} of {}", pings.len());
+    assert!(bare * 4 < pings.len(), "the others should carry updates");
 }
 
 /// Rule: EXT-7

@@ -108,7 +108,7 @@ pub struct Detector {
     ///
     /// A member that came back, refuted a suspicion or acked late is *unsteady* for up to 600
     /// probes. It may then be silent for five probe periods before a confirmation declares it down.
-    /// `--cfg foca_small` omits that.
+    /// So may members that fall silent together. `--cfg foca_small` omits both.
     #[doc(alias = "adaptive suspicion timeout")]
     pub patience: bool,
     /// Treats a peer's report that a member is down as a mere suspicion, until this node has listed

@@ -208,6 +208,13 @@ impl<I: Identity> FailureDetector<I> {
     /// Handles an `Ack`. Returns whether it matches the current probe, the previous probe or a
     /// failed probe that is being confirmed.
     pub(crate) fn on_ack(&mut self, now: Instant, config: &Config, from: &I, number: u32) -> bool {
+        // Relays are pinged only after the quorum, so their acks cannot count towards it.
+        #[cfg(not(foca_small))]
+        for pending in self.confirmations.0.iter_mut().filter(|it| it.is_agreed()) {
+            let target = pending.ping.target.clone();
+            pending.ping.on_nack(from, &target, number);
+        }
+
         let confirms = self.confirmations.resolve(|pending| {
             pending.ping.target == *from
                 && (pending.ping.number == number || pending.probe_number == number)

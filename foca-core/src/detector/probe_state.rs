@@ -7,11 +7,10 @@
 //! Confirmation  Retry         direct and indirect probes repeat; nothing is gossiped yet
 //!               SuspectUntil  quorum reached: gossip the suspicion, allow two rounds to refute
 //!               Suspect       quorum missed: gossip the suspicion with the normal timeout
-//!               End           probing stops; `engine/declare_down.rs` handles the timeout
 //! ```
 //!
 //! Any ack ends the probe or confirmation. A suspicion that has been gossiped ends only when the
-//! member refutes it.
+//! member refutes it, or times out in `engine/declare_down.rs`.
 //!
 //! One probe runs at a time. It does not wait for earlier confirmations, and may target a member
 //! that is being confirmed.
@@ -51,7 +50,7 @@ pub(crate) struct Outstanding<I> {
     pub(crate) incarnation: u32,
     /// Members to which a `PingReq` was sent.
     pub(crate) relays: Vec<I>,
-    /// Relays that sent a `Nack`.
+    /// Relays that sent a `Nack`, or acked a `Ping` after the quorum was reached.
     pub(crate) nacks: Vec<I>,
     /// Whether a datagram to the probe target has caused an ICMP port unreachable error during the
     /// probe. If so, the target's process has exited rather than paused.
@@ -248,12 +247,11 @@ pub(crate) struct Confirmation<I> {
     /// How much the target's failed probes raised the local health counter. This is refunded if
     /// peers confirm that the target is at fault.
     pub(crate) health_cost: u8,
-    /// When to declare the probe target down. Set once a quorum of relays has failed to reach the
-    /// target too, at which point the suspicion is gossiped.
-    down_at: Option<Instant>,
-    /// A target that is merely silent is not declared down before this time.
+    /// The earliest time to declare the probe target down. Set once a quorum of relays has failed
+    /// to reach the target too, at which point the suspicion is gossiped.
+    pub(crate) down_at: Option<Instant>,
     #[cfg(not(foca_small))]
-    pub(crate) silent_until: Instant,
+    pub(crate) started_at: Instant,
     /// Whether a `Ping` caused an ICMP port unreachable error.
     is_unreachable: bool,
 }
@@ -269,8 +267,6 @@ pub(crate) enum Next {
     /// Too few relays confirmed the failure. Suspect the target with the normal suspicion timeout,
     /// and stop probing it.
     Suspect,
-    /// Stop probing.
-    End,
 }
 
 impl<I: Clone + PartialEq> Confirmation<I> {
@@ -292,15 +288,9 @@ impl<I: Clone + PartialEq> Confirmation<I> {
             health_cost,
             down_at: None,
             #[cfg(not(foca_small))]
-            silent_until: now,
+            started_at: now,
             is_unreachable: false,
         }
-    }
-
-    /// Returns whether no retry has been sent yet.
-    #[cfg(not(foca_small))]
-    pub(crate) const fn is_new(&self) -> bool {
-        self.rounds == 0
     }
 
     /// Returns whether a quorum of relays has confirmed the failure.
@@ -315,6 +305,17 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         number == self.probe_number || number == self.ping.number && self.rounds > 1
     }
 
+    /// Returns the relays of the first retries that have not responded. Later ones are ignored,
+    /// because the deadline may come before their `Nack`s are due.
+    #[cfg(not(foca_small))]
+    pub(crate) fn silent_relays(&self, check: Check) -> impl Iterator<Item = &I> {
+        let rounds = self.rounds.min(check.rounds);
+        let rounds = rounds.saturating_sub(ROUNDS_TO_REFUTE);
+        let due = usize::from(check.observers) * usize::from(rounds);
+        let relays = self.ping.relays.iter().take(due);
+        relays.filter(|relay| !self.ping.nacks.contains(relay))
+    }
+
     /// Returns the next step in confirming a failed probe. `pause` is the interval between retries,
     /// and `relays` is the number of members available as relays.
     pub(crate) fn next(
@@ -324,10 +325,6 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         pause: Duration,
         relays: usize,
     ) -> Next {
-        if self.down_at.is_some_and(|at| at <= now) {
-            return Next::End;
-        }
-
         // A round in which nothing was sent does not count.
         let is_void = relays > 0 && self.sent == 0;
         let rounds = self.rounds.saturating_sub(is_void.into());
@@ -335,12 +332,6 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         let agrees = relays > 0 && self.ping.nacks.len() >= relays.min(check.quorum.into());
         if agrees && self.down_at.is_none() && rounds >= public_from {
             let down_at = now + pause.saturating_mul(ROUNDS_TO_REFUTE.into());
-            #[cfg(not(foca_small))]
-            let down_at = if self.ping.is_port_closed {
-                down_at
-            } else {
-                down_at.max(self.silent_until)
-            };
             self.down_at = Some(down_at);
             return Next::SuspectUntil(down_at);
         }
@@ -356,6 +347,11 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         self.rounds = rounds.saturating_add(1);
         self.sent = 0;
         self.next_round = now + pause / if pings_fast { FAST_PINGS_PER_ROUND } else { 1 };
+        // A round declares the target down, so late timers must not add up before it.
+        #[cfg(not(foca_small))]
+        if let Some(down_at) = self.down_at.filter(|at| now < *at) {
+            self.next_round = self.next_round.min(down_at);
+        }
         Next::Retry
     }
 

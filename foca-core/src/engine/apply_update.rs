@@ -4,11 +4,13 @@
 //! change records without going through here.
 
 use crate::config::settings::Wire;
+use crate::engine::outbox::Payload;
 use crate::engine::state_machine::{Machine, Types};
+use crate::membership::reply_limit::COST_HIGH;
 use crate::membership::table::Slot;
 use crate::membership::update_source::{Context, Source};
 use crate::wire::accuser::Accuser;
-use crate::{Identity, Instant, Member, Rules, State};
+use crate::{Identity, Instant, Member, Message, Rules, State};
 
 /// A suspicion and its refutation are expected to spread within `1 / REFUTATIONS_PER_PERIOD` of a
 /// probe period.
@@ -18,7 +20,7 @@ impl<T: Types> Machine<T> {
     /// Applies the membership updates of the received datagram. `already_known` means that peers
     /// probably know the alive members in it, so their records are gossiped only a few times, like
     /// records learned through anti-entropy.
-    pub(crate) fn apply_updates(&mut self, now: Instant, already_known: bool) {
+    pub(crate) fn apply_updates(&mut self, now: Instant, from: Slot, already_known: bool) {
         if self.inbox.members.is_empty() {
             return;
         }
@@ -31,7 +33,7 @@ impl<T: Types> Machine<T> {
             if already_known && update.state == State::Alive {
                 self.apply(now, update, Source::AntiEntropy { forget_after: None });
             } else {
-                self.apply_reported(now, update, accuser);
+                self.apply_reported(now, from, update, accuser);
             }
         }
         self.inbox.members = members;
@@ -51,10 +53,11 @@ impl<T: Types> Machine<T> {
         self.members.apply(context, update, source)
     }
 
-    /// Applies an update gossiped by a peer.
-    pub(crate) fn apply_reported(
+    /// Applies an update gossiped by the peer in the slot `from`.
+    fn apply_reported(
         &mut self,
         now: Instant,
+        from: Slot,
         mut update: Member<T::I>,
         accuser: Accuser,
     ) {
@@ -64,12 +67,46 @@ impl<T: Types> Machine<T> {
             self.stats.verdicts_early += 1;
         }
         self.apply(now, update, Source::Reported(accuser));
-        if let Some((slot, end)) = early
-            && self.members[slot].member.state == State::Suspect
-        {
-            self.waive_tolerance(slot, end);
-            self.members.end_suspicion_by(slot, end);
+        if let Some((slot, end)) = early {
+            self.request_refutation(now, from, slot, end, false);
         }
+    }
+
+    /// Pings the suspect in `slot`, which the peer `from` lists as down, and gives it until `end`
+    /// to refute. A suspicion that ends by then anyway gets a ping only if it `is_new`.
+    ///
+    /// Each ping counts against the limit on replies to `from`. Beyond that limit, a suspect keeps
+    /// the normal timeout, or an extension by `pause_tolerance` that is already running, and learns
+    /// of the suspicion from a later datagram.
+    pub(crate) fn request_refutation(
+        &mut self,
+        now: Instant,
+        from: Slot,
+        slot: Slot,
+        end: Instant,
+        is_new: bool,
+    ) {
+        if self.members[slot].member.state != State::Suspect {
+            return;
+        }
+
+        // The deadline of an extended suspicion is only that of its next `Ping`.
+        let is_extended = self.members.suspicions.is_extended(slot);
+        let has_reason = is_new || is_extended || self.members.is_suspected_beyond(slot, end);
+        let may_ping = has_reason && self.may_reply(now, from, COST_HIGH);
+        if may_ping || !is_extended {
+            self.waive_tolerance(slot, end);
+        }
+        if !may_ping {
+            return;
+        }
+
+        // The ack brings the refutation sooner than gossip would. The ping carries no other
+        // updates, because many peers may send one at once.
+        self.members.end_suspicion_by(slot, end);
+        let suspect = self.members[slot].member.id.clone();
+        let number = self.draw_probe_number();
+        self.send_with(suspect, Message::Ping { number }, Payload::ReceiverRecord);
     }
 
     /// Returns whether flap damping recently suppressed the member in `slot`. Peers may still be

@@ -6,8 +6,6 @@
 //! confirmation. Crashes are thus detected within seconds at any cluster size, and a slow node
 //! cannot reach a quorum against a healthy one.
 
-use core::time::Duration;
-
 use crate::config::confirmation::Check;
 use crate::detector::probe_state::{Confirmation, Next, Outstanding};
 use crate::detector::relay_selection::choose_relays;
@@ -79,6 +77,13 @@ impl<T: Types> Machine<T> {
             return false;
         };
 
+        let deadline = self.down_deadline(check, slot, confirmation);
+        if deadline.is_some_and(|at| at <= now) {
+            #[cfg(not(foca_small))]
+            self.members.end_suspicion_by(slot, now);
+            return false;
+        }
+
         let pause = self.round_pause(now, check, slot);
         if self
             .outbox
@@ -90,14 +95,13 @@ impl<T: Types> Machine<T> {
             return true;
         }
 
-        #[cfg(not(foca_small))]
-        self.extend_if_unsteady(now, slot, confirmation);
-
         let relays = self.count_relays(&confirmation.ping);
         loop {
             match confirmation.next(now, check, pause, relays) {
                 Next::Retry => {
                     self.send_round(check, confirmation);
+                    #[cfg(not(foca_small))]
+                    self.ping_silent_relays(now, check, confirmation);
                     return true;
                 }
                 // Loop again to keep pinging the suspect.
@@ -105,27 +109,18 @@ impl<T: Types> Machine<T> {
                     self.stats.checks_agreed += 1;
                     self.detector.refund_health(confirmation);
                     self.suspect(now, &confirmation.ping);
-                    // `member_due` declares the suspect down at this deadline.
+                    // `member_due` declares the suspect down at this deadline. It starts as the
+                    // latest possible one and a round shortens it, so a late timer is harmless.
+                    #[cfg(not(foca_small))]
+                    let end = end.max(self.extension_limit(confirmation));
                     self.members.end_suspicion_by(slot, end);
                 }
                 Next::Suspect => {
                     self.suspect(now, &confirmation.ping);
                     return false;
                 }
-                Next::End => return false,
             }
         }
-    }
-
-    /// Returns the interval between retries of a failed probe. It is longer if local health is
-    /// poor, or if the target recently came back after being declared down.
-    fn round_pause(&mut self, now: Instant, check: Check, slot: Slot) -> Duration {
-        // The failed probe itself raised the counter by one, which should not slow us down.
-        let times = u32::from(self.detector.health.0).max(1);
-        let period = self.config.probe_period;
-        let pause = period.saturating_mul(times) / check.rounds_per_period.into();
-        let backoff = self.members.backoff_factor(now, &self.config, slot);
-        pause.saturating_mul(backoff).max(Duration::from_micros(1))
     }
 
     /// Returns the slot of the member whose failed probe is being confirmed, unless that member has

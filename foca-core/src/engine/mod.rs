@@ -9,10 +9,9 @@ pub(crate) mod extensions;
 pub(crate) mod gossip;
 pub(crate) mod inbox;
 pub(crate) mod join_signals;
-#[cfg(not(foca_small))]
-mod late_members;
 pub(crate) mod leave;
 pub(crate) mod outbox;
+mod patience;
 pub(crate) mod pause_tolerance;
 pub(crate) mod payload;
 pub(crate) mod port_unreachable;

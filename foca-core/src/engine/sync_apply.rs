@@ -2,14 +2,12 @@
 
 use core::time::Duration;
 
-use crate::engine::outbox::Payload;
 use crate::engine::state_machine::{Machine, Types};
-use crate::membership::reply_limit::COST_HIGH;
 use crate::membership::table::Slot;
 use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
 use crate::wire::anti_entropy::FOREVER_SECONDS;
-use crate::{Identity, Instant, Member, Message, State};
+use crate::{Identity, Instant, Member, State};
 
 /// Probe periods that a member has to refute a `Down` learned through anti-entropy.
 const PERIODS_TO_REFUTE: u32 = 2;
@@ -56,58 +54,18 @@ impl<T: Types> Machine<T> {
             // After a partition, each side lists the other as down. Downgrade to a suspicion so
             // that a live member can refute it.
             member.state = State::Suspect;
-            disputed = Some((member.id.clone(), member.incarnation));
+            disputed = Some((slot, member.incarnation));
         }
         let forget_after =
             (forget_seconds != FOREVER_SECONDS).then(|| Duration::from_secs(forget_seconds.into()));
         let changed = self.apply(now, member, Source::AntiEntropy { forget_after });
         self.stats.members_compared += u64::from(changed);
-        if let Some(disputed) = disputed {
-            self.request_refutation(now, from, disputed, changed);
+        if let Some((slot, incarnation)) = disputed
+            && self.members[slot].member.incarnation == incarnation
+        {
+            let end = now + self.config.probe_period.saturating_mul(PERIODS_TO_REFUTE);
+            self.request_refutation(now, from, slot, end, changed);
         }
         changed
-    }
-
-    /// Notifies a suspect that the peer `from` lists it as down, and shortens its suspicion
-    /// timeout.
-    ///
-    /// Each notification counts against the limit on replies to `from`. Beyond that limit, a
-    /// suspect keeps the normal timeout, or an extension by `pause_tolerance` that is already
-    /// running, and learns of the suspicion from a later datagram.
-    fn request_refutation(
-        &mut self,
-        now: Instant,
-        from: Slot,
-        (id, incarnation): (T::I, u32),
-        is_new: bool,
-    ) {
-        let Some(slot) = self.members.table().find(id.addr()) else {
-            return;
-        };
-        let known = &self.members[slot].member;
-        let is_suspect = known.state == State::Suspect && known.incarnation == incarnation;
-        let end = now + self.config.probe_period.saturating_mul(PERIODS_TO_REFUTE);
-        if !is_suspect {
-            return;
-        }
-        // The deadline of an extended suspicion is only that of its next `Ping`.
-        let is_extended = self.members.suspicions.is_extended(slot);
-        let has_reason = is_new || is_extended || self.members.is_suspected_beyond(slot, end);
-        let may_notify = has_reason && self.may_reply(now, from, COST_HIGH);
-        if may_notify || !is_extended {
-            self.waive_tolerance(slot, end);
-        }
-        if !may_notify {
-            return;
-        }
-        self.members.end_suspicion_by(slot, end);
-        let payload = if self.config.detector.buddy {
-            // The suspicion is written first; the other updates help partitions merge.
-            Payload::Usual
-        } else {
-            // An old suspicion may no longer be in the update queue.
-            Payload::ReceiverRecord
-        };
-        self.send_with(id, Message::Gossip, payload);
     }
 }

@@ -57,7 +57,7 @@ fn down_becomes_suspicion() {
     else {
         panic!("{sent:?}")
     };
-    assert_eq!(notified.header.message, Message::Gossip);
+    assert!(matches!(notified.header.message, Message::Ping { .. }));
     assert_eq!(notified.members[0], member(2, 0, Suspect));
 
     assert_eq!(fixture.deliver_with(2, Message::Gossip, &[]), Ok(()));
@@ -113,7 +113,7 @@ fn earlier_suspicion_is_shortened() {
         );
         fixture.drain_sent();
         let sent = deliver_records(&mut fixture, vec![tombstone(id(2), incarnation, Down, 50)]);
-        let notified = receivers(&sent, |message| *message == Message::Gossip);
+        let notified = receivers(&sent, |message| matches!(message, Message::Ping { .. }));
         assert_eq!(notified == [2], shortened, "{sent:?}");
         fixture.advance_acking(config.probe_period * 2);
         let expected = if shortened { Down } else { Suspect };
@@ -129,7 +129,7 @@ fn unnotified_suspect_has_full_timeout() {
         &mut fixture,
         (2..22).map(|n| tombstone(id(n), 0, Down, 50)).collect(),
     );
-    let notified = receivers(&sent, |message| *message == Message::Gossip);
+    let notified = receivers(&sent, |message| matches!(message, Message::Ping { .. }));
     assert!((1..20).contains(&notified.len()), "{notified:?}");
     assert!(fixture.node.pace().suspicion > config.probe_period * 2);
     fixture.advance_acking(config.probe_period * 2);
@@ -153,7 +153,7 @@ fn unnotified_suspect_keeps_its_running_tolerance() {
         &mut fixture,
         (2..22).map(|n| tombstone(id(n), 0, Down, 50)).collect(),
     );
-    let notified = receivers(&sent, |message| *message == Message::Gossip);
+    let notified = receivers(&sent, |message| matches!(message, Message::Ping { .. }));
     assert!((1..20).contains(&notified.len()), "{notified:?}");
     fixture.advance_acking(config.probe_period * 2);
     for n in 2..22 {
@@ -178,7 +178,7 @@ fn suspect_notifications_are_limited() {
         let sent = deliver_records(&mut fixture, tombstones(from));
         notified += sent
             .iter()
-            .filter(|packet| packet.header.message == Message::Gossip)
+            .filter(|packet| matches!(packet.header.message, Message::Ping { .. }))
             .count();
     }
     assert!((1..=max).contains(&notified), "{notified}");

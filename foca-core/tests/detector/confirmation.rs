@@ -27,6 +27,10 @@ struct Scenario {
     relay_reply: RelayReply,
     /// The relays that respond to a `PingReq`. Empty means all.
     responding: Vec<u16>,
+    /// The peers other than the victim that respond to nothing.
+    cut_off: Vec<u16>,
+    /// How long after its deadline each timer fires.
+    timer_delay: Duration,
     log: Vec<(Instant, Packet<Id>)>,
 }
 
@@ -39,14 +43,20 @@ impl Scenario {
             fixture,
             relay_reply,
             responding,
+            cut_off: Vec::new(),
+            timer_delay: Duration::ZERO,
             log,
         }
     }
 
     fn advance(&mut self, duration: Duration) {
         let end = self.fixture.now + duration;
-        while self.fixture.node.poll_timeout().is_some_and(|at| at <= end) {
-            let mut sent = self.fixture.step();
+        while let Some(due) = self.fixture.node.poll_timeout()
+            && due + self.timer_delay <= end
+        {
+            self.fixture.now = due + self.timer_delay;
+            self.fixture.node.handle_timeout(self.fixture.now);
+            let mut sent = self.fixture.drain_sent();
             while !sent.is_empty() {
                 for packet in &sent {
                     self.react(packet);
@@ -61,6 +71,9 @@ impl Scenario {
 
     fn react(&mut self, sent: &Packet<Id>) {
         let to = index_of(&sent.header.dst);
+        if self.cut_off.contains(&to) {
+            return;
+        }
         if matches!(sent.header.message, Message::Ping { .. }) && to != VICTIM {
             self.fixture.ack_ping(sent);
         }
@@ -525,7 +538,7 @@ fn member_that_refuted_gets_a_longer_confirmation() {
     assert_eq!(tenths_until_down(&mut steady), 50);
     for others in [13, 200] {
         let mut scenario = after_refutation(&config(), others);
-        assert_eq!(tenths_until_down(&mut scenario), 123, "{others} members");
+        assert_eq!(tenths_until_down(&mut scenario), 135, "{others} members");
     }
 }
 
@@ -536,7 +549,7 @@ fn longer_confirmation_needs_patience_and_includes_the_pause_tolerance() {
     let mut scenario = after_refutation(&impatient.expect("valid config"), 13);
     assert_eq!(tenths_until_down(&mut scenario), 50);
 
-    for (tolerance, tenths) in [(3, 123), (30, 350)] {
+    for (tolerance, tenths) in [(3, 135), (30, 350)] {
         let tolerant = config().with(|settings| settings.pause_tolerance = seconds(tolerance));
         let mut scenario = after_refutation(&tolerant.expect("valid config"), 13);
         assert_eq!(tenths_until_down(&mut scenario), tenths, "{tolerance} s");
@@ -546,7 +559,7 @@ fn longer_confirmation_needs_patience_and_includes_the_pause_tolerance() {
 /// Rule: CHK-11
 #[test]
 fn member_is_steady_again_after_600_probes_or_a_restart() {
-    for (probes, tenths) in [(550, 123), (601, 50)] {
+    for (probes, tenths) in [(550, 135), (601, 50)] {
         let mut scenario = after_refutation(&config(), 13);
         scenario.fixture.advance_acking(seconds(3) * probes);
         assert_eq!(tenths_until_down(&mut scenario), tenths, "{probes} probes");
@@ -564,7 +577,7 @@ fn member_is_steady_again_after_600_probes_or_a_restart() {
 /// Rule: CHK-11
 #[test]
 fn ack_after_the_first_round_makes_a_member_unsteady() {
-    for (delay, tenths) in [(500, 50), (1_500, 123)] {
+    for (delay, tenths) in [(500, 50), (1_500, 135)] {
         let mut scenario = Scenario::new(&config(), 13, RelayReply::Nack);
         scenario.fail_probe();
         scenario.advance(millis(delay));
@@ -588,4 +601,73 @@ fn suspect_that_acks_late_gets_a_suspicion_timeout_to_refute() {
     assert_eq!(scenario.fixture.state(VICTIM), Some(State::Suspect));
     scenario.fixture.advance_acking(millis(200));
     assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
+}
+
+/// Starts a confirmation in which the relays of the first round agree, and all other peers fall
+/// silent.
+fn in_outage(config: &Config) -> Scenario {
+    let mut scenario = Scenario::new(config, 13, RelayReply::Nack);
+    scenario.fail_probe();
+    let near = scenario.relays();
+    scenario.cut_off = (2..=13).filter(|n| !near.contains(n)).collect();
+    scenario
+}
+
+#[track_caller]
+fn assert_down_after(scenario: &mut Scenario, time: Duration) {
+    scenario.advance(time - millis(200));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Suspect));
+    scenario.advance(millis(400));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
+}
+
+/// Rule: CHK-12
+#[test]
+fn silent_relays_postpone_the_down_even_if_timers_are_late() {
+    for delay in [0, 1, 150] {
+        let mut scenario = in_outage(&config());
+        scenario.timer_delay = millis(delay);
+        assert_down_after(&mut scenario, millis(13_500));
+    }
+}
+
+/// Rule: CHK-12
+#[test]
+fn another_suspect_postpones_the_down() {
+    let mut scenario = Scenario::new(&config(), 13, RelayReply::Nack);
+    scenario.fail_probe();
+    let suspect = [member(3, 0, State::Suspect)];
+    let result = scenario.fixture.deliver_with(2, Message::Gossip, &suspect);
+    assert_eq!(result, Ok(()));
+    assert_down_after(&mut scenario, millis(13_500));
+}
+
+/// Rule: CHK-12
+#[test]
+fn lost_nacks_are_no_outage() {
+    let mut scenario = in_outage(&config());
+    scenario.advance(millis(2_500));
+    scenario.responding = vec![scenario.relays()[0]];
+    scenario.cut_off.clear();
+    assert_down_after(&mut scenario, millis(2_500));
+}
+
+/// Rule: CHK-12
+#[test]
+fn relays_that_left_are_no_outage() {
+    let mut scenario = in_outage(&config());
+    scenario.advance(millis(2_500));
+    let left = scenario.cut_off.iter().map(|n| member(*n, 0, State::Left));
+    scenario.fixture.node.merge(scenario.fixture.now, left);
+    assert_down_after(&mut scenario, millis(2_500));
+}
+
+/// Rule: CHK-12
+#[test]
+fn outage_postpones_nothing_without_patience() {
+    let impatient = config().with(|settings| settings.detector.patience = false);
+    assert_down_after(
+        &mut in_outage(&impatient.expect("valid config")),
+        seconds(5),
+    );
 }

@@ -3,7 +3,7 @@
 use crate::support;
 
 use foca_core::{Config, Event, Message, State};
-use support::fixture::Fixture;
+use support::fixture::{Fixture, receivers};
 use support::{
     addr, events, form_cluster, id, member, millis, on_both_wires, seconds, without_down_grace,
 };
@@ -168,4 +168,61 @@ fn healed_partition_causes_no_false_down() {
         false_downs(&without_down_grace(&Config::lan())) > 0,
         "scenario should fail without the grace period"
     );
+}
+
+fn is_ping(message: &Message<support::Id>) -> bool {
+    matches!(message, Message::Ping { .. })
+}
+
+/// Rule: SUS-16
+#[test]
+fn accused_gets_one_small_ping_however_many_peers_accuse_it() {
+    let mut fixture = Fixture::new(&Config::lan(), 9).with_verified_peers();
+    let updates = [
+        member(6, 0, State::Suspect),
+        member(SUSPECT, 0, State::Down),
+    ];
+    for from in 1..=4 {
+        assert_eq!(
+            fixture.deliver_with(from, Message::Gossip, &updates),
+            Ok(())
+        );
+    }
+    let mut sent = fixture.drain_sent();
+    sent.retain(|packet| is_ping(&packet.header.message));
+    assert_eq!(receivers(&sent, is_ping), [SUSPECT]);
+    assert_eq!(sent[0].members, [member(SUSPECT, 0, State::Suspect)]);
+}
+
+/// Rule: SUS-16
+#[test]
+fn leave_and_refuted_or_expected_down_cause_no_ping() {
+    for (incarnation, before, after) in [
+        (0, State::Alive, State::Left),
+        (1, State::Alive, State::Down),
+        (0, State::Suspect, State::Down),
+    ] {
+        let mut fixture = Fixture::new(&Config::lan(), 9).with_verified_peers();
+        gossip_record(&mut fixture, incarnation, before);
+        fixture.advance_acking(millis(400));
+        gossip_state(&mut fixture, after);
+        assert_eq!(
+            receivers(&fixture.drain_sent(), is_ping),
+            [0_u16; 0],
+            "{before:?}"
+        );
+    }
+}
+
+/// Rule: SUS-16, RCV-12
+#[test]
+fn accused_beyond_the_reply_limit_keep_the_normal_timeout() {
+    let mut fixture = Fixture::new(&Config::lan(), 30).with_verified_peers();
+    let downs: Vec<_> = (2..22).map(|n| member(n, 0, State::Down)).collect();
+    assert_eq!(fixture.deliver_with(1, Message::Gossip, &downs), Ok(()));
+    assert_eq!(receivers(&fixture.drain_sent(), is_ping), [2, 3, 4]);
+
+    fixture.advance_acking(seconds(1));
+    let down = (2..22).filter(|n| fixture.state(*n) == Some(State::Down));
+    assert_eq!(down.collect::<Vec<_>>(), [2, 3, 4]);
 }

@@ -159,8 +159,11 @@ fn killed_process_is_detected_as_fast_as_without_tolerance() {
 fn failed_host_is_detected_later_by_the_tolerance() {
     let mut plain_max = Duration::ZERO;
     let mut tolerant_max = Duration::ZERO;
+    // Loss can pass for an outage, whose extra rounds are part of the tolerance (CHK-12).
+    let impatient = Config::lan().with(|settings| settings.detector.patience = false);
+    let impatient = impatient.expect("valid config");
     for case in cases() {
-        let [plain, tolerant] = [Config::lan(), tolerant(&Config::lan())].map(|config| {
+        let [plain, tolerant] = [impatient.clone(), tolerant(&Config::lan())].map(|config| {
             let mut network = case.start(&config);
             network.remove(&addr(VICTIM));
             case.detection(&mut network)

@@ -273,3 +273,20 @@ fn unsteady_member_with_a_closed_port_gets_no_more_time() {
     advance(&mut fixture, millis(4_100));
     assert_eq!(fixture.state(VICTIM), Some(State::Down));
 }
+
+/// Rule: CHK-12
+#[test]
+fn closed_port_does_not_wait_for_another_suspect() {
+    let (mut fixture, ping) = first_ping(&config());
+    fixture.ack_ping(&ping);
+    let checks = fixture.node.stats().checks_started;
+    while fixture.node.stats().checks_started == checks {
+        advance(&mut fixture, millis(100));
+    }
+
+    let suspect = [member(3, 0, State::Suspect)];
+    assert_eq!(fixture.deliver_with(2, Message::Gossip, &suspect), Ok(()));
+    advance(&mut fixture, millis(4_100));
+    assert_eq!(fixture.state(VICTIM), Some(State::Down));
+    assert_eq!(fixture.state(3), Some(State::Suspect));
+}

@@ -1,10 +1,10 @@
-//! Stability of the failure detector behind a queue that delays datagrams, but loses none.
+//! Stability of the failure detector on links that delay datagrams, or fail briefly.
 
 use crate::support;
 
 use foca_core::{Config, Event};
 use foca_sim_network::Link;
-use support::{addr, events, form_cluster, id, millis};
+use support::{addr, events, form_cluster, id, millis, seconds};
 
 const MEMBERS: u16 = 8;
 
@@ -36,4 +36,52 @@ fn false_downs(seed: u64) -> usize {
 fn bufferbloat_between_two_sites_causes_few_false_downs() {
     let downs: Vec<_> = (0..10).map(false_downs).collect();
     assert!(downs.iter().sum::<usize>() <= 2 * downs.len(), "{downs:?}");
+}
+
+/// Cuts the links from one site of 25 to another, and perhaps back. Returns the number of `Down`
+/// events about the observer's own site, and about the other.
+fn downs_in_blip(length: u64, hop_millis: u64, is_one_way: bool, seed: u64) -> (usize, usize) {
+    let mut network = form_cluster(50, &Config::lan(), seed, id);
+    network.set_link(Link {
+        latency: millis(hop_millis)..=millis(hop_millis) * 3 / 2,
+        ..Link::default()
+    });
+    network.run_for(seconds(10));
+
+    let is_far = |host| host >= addr(25);
+    network.partition(move |from, to| is_far(*from) != is_far(*to) && (is_far(*to) || !is_one_way));
+    network.run_for(seconds(length));
+    network.heal();
+    network.run_for(seconds(20));
+
+    let (mut within, mut across) = (0, 0);
+    for n in 0..50 {
+        for event in events(&mut network, n) {
+            if let Event::MemberDown(id) = event {
+                within += usize::from(is_far(id.addr) == is_far(addr(n)));
+                across += usize::from(is_far(id.addr) != is_far(addr(n)));
+            }
+        }
+    }
+    (within, across)
+}
+
+/// Rule: CHK-12
+#[test]
+fn first_blip_between_two_sites_causes_no_false_down() {
+    for (length, seed) in [3, 4, 5].into_iter().zip(0..) {
+        for is_one_way in [false, true] {
+            let downs = downs_in_blip(length, 1, is_one_way, seed);
+            assert_eq!(downs, (0, 0), "{length} s, one way: {is_one_way}");
+        }
+    }
+}
+
+/// Rule: SUS-13, SUS-16
+#[test]
+fn long_blip_causes_few_false_downs_within_a_site() {
+    let blips = [5, 6, 7, 8].repeat(3).into_iter().zip(0..);
+    let downs = blips.map(|(length, seed)| downs_in_blip(length, 100, false, seed).0);
+    let downs: Vec<_> = downs.collect();
+    assert!(downs.iter().sum::<usize>() <= 3 * downs.len(), "{downs:?}");
 }

@@ -25,7 +25,11 @@ fn with_a_suspect(config: &Config) -> Fixture {
 /// Delivers `update` and returns the number of peers that it is forwarded to immediately.
 fn forwarded(fixture: &mut Fixture, update: Member<Id>) -> usize {
     assert_eq!(fixture.deliver_with(1, Message::Gossip, &[update]), Ok(()));
-    let sent = fixture.drain_sent();
+    let mut sent = fixture.drain_sent();
+    // The ping of an accused member forwards nothing, and has its own limit (SUS-16).
+    sent.retain(|packet| {
+        packet.header.dst != update.id || !matches!(packet.header.message, Message::Ping { .. })
+    });
     assert!(sent.iter().all(|packet| packet.members.contains(&update)));
     receivers(&sent, |message| *message == Message::Gossip).len()
 }

@@ -1,0 +1,106 @@
+//! The time that a confirmation gives its target before declaring it down (`detector.patience`).
+//!
+//! A member that returned from `Down` gets longer rounds. One that was recently late, or that fell
+//! silent together with others, gets more rounds, except in small builds. `docs/RULES.md` has the
+//! resulting times, after CHK-12.
+
+use core::time::Duration;
+
+use crate::detector::probe_state::Confirmation;
+use crate::engine::state_machine::{Machine, Types};
+use crate::membership::table::Slot;
+use crate::{Check, Instant};
+#[cfg(not(foca_small))]
+use crate::{Message, State, engine::outbox::SizeLimit};
+
+/// Length up to which a confirmation gets more rounds, in tenths of a probe period. Its last retry
+/// thus follows an outage of five periods.
+#[cfg(not(foca_small))]
+const EXTENDED_TENTHS: u64 = 45;
+
+impl<T: Types> Machine<T> {
+    /// Returns the interval between retries of a failed probe. It is longer if local health is
+    /// poor, or if the target recently came back after being declared down.
+    pub(crate) fn round_pause(&mut self, now: Instant, check: Check, slot: Slot) -> Duration {
+        // The failed probe itself raised the counter by one, which should not slow us down.
+        let times = u32::from(self.detector.health.0).max(1);
+        let period = self.config.probe_period;
+        let pause = period.saturating_mul(times) / check.rounds_per_period.into();
+        let backoff = self.members.backoff_factor(now, &self.config, slot);
+        pause.saturating_mul(backoff).max(Duration::from_micros(1))
+    }
+
+    /// Returns when to declare the target down on the present evidence, once a quorum of relays has
+    /// agreed.
+    #[cfg_attr(foca_small, expect(unused_variables))]
+    pub(crate) fn down_deadline(
+        &self,
+        check: Check,
+        slot: Slot,
+        confirmation: &Confirmation<T::I>,
+    ) -> Option<Instant> {
+        let earliest = confirmation.down_at?;
+        // If other members are silent too, the relays that agreed may merely be on our side of a
+        // network outage.
+        #[cfg(not(foca_small))]
+        if self.members.unsteady.contains(slot)
+            || self.members.suspicions.len() > 1
+            || confirmation
+                .silent_relays(check)
+                .any(|relay| self.members.find_active(relay).is_some())
+        {
+            return Some(earliest.max(self.extension_limit(confirmation)));
+        }
+        Some(earliest)
+    }
+}
+
+#[cfg(not(foca_small))]
+impl<T: Types> Machine<T> {
+    /// Returns the time until which a confirmation can get more rounds.
+    pub(crate) fn extension_limit(&self, confirmation: &Confirmation<T::I>) -> Instant {
+        use foca_base::micros;
+
+        if !self.config.detector.patience || confirmation.ping.is_port_closed {
+            return Instant::ZERO;
+        }
+        // In microseconds, because arithmetic on a `Duration` takes much more flash.
+        let length = (micros(self.config.probe_period) / 10).saturating_mul(EXTENDED_TENTHS);
+        let length = length.saturating_sub(micros(self.config.pause_tolerance));
+        Instant::from_micros(confirmation.started_at.as_micros().saturating_add(length))
+    }
+
+    /// Pings relays that have not responded, so that a lost datagram does not pass for an outage.
+    pub(crate) fn ping_silent_relays(
+        &mut self,
+        now: Instant,
+        check: Check,
+        confirmation: &Confirmation<T::I>,
+    ) {
+        if !confirmation.is_agreed() || now >= self.extension_limit(confirmation) {
+            return;
+        }
+        let number = confirmation.ping.number;
+        let relays = confirmation.silent_relays(check);
+        for relay in relays.take(check.observers.into()) {
+            self.send(relay.clone(), Message::Ping { number }, SizeLimit::Full);
+        }
+    }
+
+    /// Gives a member more time if its `Ack` shows that it is slow rather than down.
+    #[inline(never)] // Saves flash.
+    pub(crate) fn note_late_ack(&mut self, now: Instant, slot: Slot, from: &T::I, number: u32) {
+        let confirmation = self.detector.confirmations.find(from);
+        let Some(confirmation) = confirmation.filter(|known| known.is_late_ack(number)) else {
+            return;
+        };
+        let is_agreed = confirmation.is_agreed();
+        self.members.unsteady.insert(slot);
+
+        // The refutation may be as slow as this `Ack`.
+        if is_agreed && self.members[slot].member.state == State::Suspect {
+            let end = now + self.members.pace().suspicion;
+            self.members.prolong_suspicion(slot, end);
+        }
+    }
+}
