@@ -18,8 +18,10 @@ use crate::election::campaign_id::CampaignId;
 use crate::election::handover::SHORT_LIVED;
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
+use crate::election::stalls::Stalls;
 use crate::election::state::ElectionState;
 use crate::election::{ANTI_ENTROPY_PERIODS, Action, Context, MemberTable};
+use crate::log_throttle::LogThrottle;
 use crate::node::Node;
 use crate::node::leave::{Stage, flush_deadline};
 use crate::notify::Wakers;
@@ -39,6 +41,8 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) rtts: RttTable<I>,
     retention: Retention,
     stability: Stability,
+    pub(crate) stalls: Stalls,
+    step_down_log: LogThrottle,
     /// The metadata that this node has published within the handover delay, and since when. Only
     /// the filter of a later election can tell whether a change made it a candidate.
     own_values: VecDeque<(Instant, Option<Arc<[u8]>>)>,
@@ -78,6 +82,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     pub(crate) fn new(node: Node<I, C, B>, retention: Retention) -> Self {
         Self {
             stability: Stability::new(node.now(), node.identity().generation()),
+            stalls: Stalls::default(),
+            step_down_log: LogThrottle::default(),
             rtts: RttTable::new(node.random_seed()),
             node,
             observers: None,
@@ -358,6 +364,22 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Restarts the handover delay, because the view may be stale after a stall of the process.
     pub(crate) const fn on_stall(&mut self) {
         self.stability.ready_since = None;
+    }
+
+    /// Steps down if peers have suspected this node because it keeps stalling. A follower does so
+    /// too, because it may be the next in line.
+    pub(crate) fn on_suspected(&mut self) {
+        let now = self.node.now();
+        if !self.stalls.on_suspected(now, self.node.config()) || self.election().is_none() {
+            return;
+        }
+        self.elect(ElectionState::step_down);
+        if self.step_down_log.admit(now) {
+            tracing::warn!(
+                "stepping down in all elections, because this process keeps stalling; it leads \
+                 again only after the other candidates"
+            );
+        }
     }
 }
 

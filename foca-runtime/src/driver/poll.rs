@@ -220,7 +220,11 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         state.engine.suspended = self.shared.suspended();
         state.engine.node.handle_suspension(newly_suspended);
         if stalled_for >= stall_threshold(state.engine.node.config()) {
-            state.engine.on_stall();
+            let engine = &mut state.engine;
+            engine.on_stall();
+            engine
+                .stalls
+                .on_stall(now, stalled_for, engine.node.config());
             state.stats.stalls += 1;
             state.stats.stalled_seconds += stalled_for.as_secs();
             if self.stall_log.admit(now) {
@@ -284,6 +288,9 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             .node
             .receive(now, Some(from), is_authenticated, datagram);
         let round_trip = state.engine.node.take_round_trip();
+        if verdict.is_ok_and(|evidence| evidence.was_suspected) {
+            state.engine.on_suspected();
+        }
         drop(state);
         if let Some((peer, step)) = round_trip {
             self.io.handle_round_trip(peer, step);

@@ -27,6 +27,7 @@ pub(crate) mod ranking;
 pub(crate) mod reachability;
 pub(crate) mod record;
 pub(crate) mod stability;
+pub(crate) mod stalls;
 pub(crate) mod state;
 pub(crate) mod token;
 

@@ -10,8 +10,9 @@ use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use foca_runtime::limits::OUTGOING_QUERIES_MAX;
-use foca_runtime::{Config, Identity as _, MemberView};
+use foca_runtime::{Config, Identity as _, MemberView, State};
 
+use crate::support::log::Log;
 use crate::support::poll::now_or_never;
 use crate::support::sim::{Member, Net};
 
@@ -93,6 +94,32 @@ impl Workers {
             socket.held.clear();
             socket.sends_fail = is_isolated.then_some(ErrorKind::HostUnreachable);
         });
+    }
+
+    /// Stalls the first worker until a timer is 2 s late and a peer suspects it. Then it recovers.
+    fn stall_first(&mut self) {
+        let peer = self.members[1].handle.clone();
+        let others = &mut self.members[1..].iter_mut().collect::<Vec<_>>();
+        let due = self
+            .net
+            .socket(0, |socket| socket.wakes_at)
+            .expect("a timer");
+        self.net.run_until(others, 10 * SECOND, |now| {
+            let first = peer.member(Net::addr(0)).expect("a member");
+            now >= due + 2 * SECOND && first.state == State::Suspect
+        });
+        self.run(10 * SECOND);
+    }
+
+    /// Cuts the first worker off until a peer suspects it, and lets it recover.
+    fn cut_first_briefly(&mut self) {
+        let peer = self.members[1].handle.clone();
+        self.set_isolated(0, true);
+        while peer.member(Net::addr(0)).expect("a member").state == State::Alive {
+            self.run(SECOND / 10);
+        }
+        self.set_isolated(0, false);
+        self.run(10 * SECOND);
     }
 
     /// Simulates a store that fences by token only. Returns the accepted writes.
@@ -787,4 +814,57 @@ fn step_down_goes_behind_peers_that_are_down() {
     workers.net.heal();
     workers.run(30 * SECOND);
     assert_eq!(workers.leader().0, 2);
+}
+
+/// Rule: LEAD-12
+#[test]
+fn leader_steps_down_at_its_second_stall() {
+    let log = Log::begin();
+    let mut workers = Workers::start(3);
+    workers.cut_first_briefly();
+    workers.stall_first();
+    assert_eq!(workers.leader().0, 0, "the first suspicion was no stall");
+    assert!(!log.text().contains("keeps stalling"));
+
+    workers.stall_first();
+    assert_eq!(workers.leader().0, 1);
+    workers.stall_first();
+    assert_eq!(log.text().matches("keeps stalling").count(), 1);
+}
+
+/// Rule: LEAD-12
+#[test]
+fn leader_stays_after_stalls_that_are_rare_or_tolerated() {
+    // A tolerance of a second keeps peers from declaring the worker down.
+    for (gap, tolerance, leader) in [(550, 1, 1), (600, 1, 0), (0, 6, 0)] {
+        let mut workers = Workers::with_tolerance(3, tolerance * SECOND);
+        workers.stall_first();
+        workers.run(gap * SECOND);
+        workers.stall_first();
+        assert_eq!(workers.members[0].handle.driver_stats().stalls, 2);
+        assert_eq!(workers.leader().0, leader, "{gap} s apart");
+    }
+}
+
+/// Rule: LEAD-12
+#[test]
+fn leader_stays_if_all_stall_together() {
+    let mut workers = Workers::start(3);
+    workers.stall_first();
+    for _ in 0..3 {
+        workers.net.run(&mut [], 4 * SECOND);
+        workers.run(5 * SECOND);
+        workers.cut_first_briefly();
+        assert_eq!(workers.leader().0, 0);
+    }
+}
+
+/// Rule: LEAD-12
+#[test]
+fn sole_candidate_leads_between_its_stalls() {
+    let mut workers = Workers::sole_candidate();
+    for _ in 0..3 {
+        workers.stall_first();
+        assert_eq!(workers.leader().0, 0);
+    }
 }
