@@ -46,6 +46,10 @@ impl<T: Types> Machine<T> {
     pub(crate) fn restart_sync(&mut self, now: Instant, peer: Option<T::I>) {
         if self.has_anti_entropy() && self.local.status() == Status::Joined {
             self.sync.abandon();
+            // The first list may have come from another newcomer.
+            if peer.is_some() {
+                self.sync.seed.clone_from(&peer);
+            }
             self.sync.next_peer = peer;
             self.schedule_sync(now);
             self.schedule.set(Timer::Reconcile, now);
@@ -58,8 +62,9 @@ impl<T: Types> Machine<T> {
     /// The seed is the preferred peer, because it is known to be reachable. A short list suggests
     /// that the seed is busy with many joins, so another peer is used then.
     pub(crate) fn sync_after_feed(&mut self, now: Instant, seed: T::I) {
-        if self.sync.on_feed() && self.has_anti_entropy() && !self.sync.is_in_progress() {
-            let is_short = self.members.table().active_len() <= FEED_MEMBERS_MAX + 1;
+        if self.has_anti_entropy() && self.sync.on_feed(&seed) && !self.sync.is_in_progress() {
+            // An even shorter list is complete.
+            let is_short = self.members.table().active_len() == FEED_MEMBERS_MAX + 1;
             let other = is_short.then(|| self.draw_peer(Some(&seed))).flatten();
             self.sync.next_peer = Some(other.unwrap_or(seed));
             self.schedule.set(Timer::Reconcile, now);
@@ -176,7 +181,8 @@ impl<T: Types> Machine<T> {
 
         // Further requests are useless if either side has no room for more members (REC-14).
         let is_full = flags & FULL != 0 || self.members.is_full(now, &self.config);
-        if is_equal {
+        let sum = self.members.view().ranges.total().digests as u32;
+        if is_equal || self.sync.has_caught_up(sum) {
             self.report(|join| join.evidence.has_same_members = true);
             self.finish_sync(now, Outcome::Equal);
         } else if flags & BUSY != 0 {

@@ -80,6 +80,9 @@ impl<T: Types> Machine<T> {
     /// Queues an anti-entropy query for each subrange of `range` in which the peer's digest differs
     /// from ours.
     fn compare_parts(&mut self, range: Range, theirs: &[u32]) {
+        if range == Range::ALL {
+            self.sync.on_sums(theirs);
+        }
         let ours = self.members.view().ranges.sums(range, theirs.len());
         let parts = || {
             let sums = ours.iter().zip(theirs).enumerate();

@@ -167,6 +167,13 @@ impl JoinProgress {
         self.has_agreed = true;
     }
 
+    /// Checks readiness at once if a datagram may have brought the last thing that was missing.
+    pub(crate) const fn on_datagram(&mut self, now: Instant) {
+        if self.has_agreed && !self.is_ready {
+            self.check_at = Some(now);
+        }
+    }
+
     /// Records that this node has found the cluster.
     pub(crate) const fn on_established(&mut self, now: Instant) {
         self.newcomer_until = None;

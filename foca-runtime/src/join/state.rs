@@ -57,6 +57,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         if let Some(signal) = signal {
             self.handle_signal(now, foca, signal);
         }
+        if evidence.is_some() {
+            self.progress.on_datagram(now);
+        }
     }
 
     pub(crate) fn on_event(&mut self, now: Instant, foca: &Foca<I, C, B>, event: &Event<I>) {

@@ -220,3 +220,60 @@ fn readiness_adds_no_wakeups_until_checked() {
     let after = wakes(&net, &mut member);
     assert!(before < 20 && after >= 40, "{before} and {after}");
 }
+
+fn tagged(net: &Net, n: u16) -> Member {
+    net.member_with(n, |config| {
+        let config = config.config(Config::lan()).seeds([Net::addr(0)]);
+        config.tags([("role", "web")])
+    })
+}
+
+/// Returns `count` members that remember two failed ones, with round trips of 40 ms.
+fn after_two_failures(net: &Net, count: u16) -> Vec<Member> {
+    let mut members: Vec<_> = (0..count + 2).map(|n| tagged(net, n)).collect();
+    net.run(&mut members.iter_mut().collect::<Vec<_>>(), 5 * SECOND);
+    members.truncate(count.into());
+    net.run(&mut members.iter_mut().collect::<Vec<_>>(), 20 * SECOND);
+    net.set_latency(Duration::from_millis(20));
+    members
+}
+
+/// Returns the time until the last member is ready. It must then have the tags of all.
+fn time_to_all_tags(net: &Net, members: &mut [Member]) -> Duration {
+    let (took, _) = until_ready(net, &mut members.iter_mut().collect::<Vec<_>>());
+    let view = members.last().expect("a newcomer").handle.view();
+    for member in members {
+        let known = view.get(&member.handle.identity().socket_addr());
+        assert!(known.is_some_and(|known| known.tag("role") == "web"));
+    }
+    took
+}
+
+/// Rule: REC-15, REC-18
+#[test]
+fn newcomer_that_reaches_only_its_seed_is_ready_soon() {
+    for count in [2, 4, 20] {
+        let net = Net::new();
+        let mut members = after_two_failures(&net, count);
+        net.cut(&[99], &(1..count).collect::<Vec<_>>());
+        members.push(tagged(&net, 99));
+        let took = time_to_all_tags(&net, &mut members);
+        assert!(took <= SECOND, "among {count}: {took:?}");
+    }
+}
+
+/// Rule: REC-18
+#[test]
+fn newcomer_does_not_wait_for_a_seed_that_died() {
+    for millis in [70, 110, 150] {
+        let net = Net::new();
+        let mut members = after_two_failures(&net, 8);
+        members.push(tagged(&net, 99));
+        net.run(
+            &mut members.iter_mut().collect::<Vec<_>>(),
+            Duration::from_millis(millis),
+        );
+        let took = time_to_all_tags(&net, &mut members[1..]);
+        assert!(took <= 6 * SECOND, "after {millis} ms: {took:?}");
+    }
+}
