@@ -79,7 +79,11 @@ impl<T: Types> Machine<T> {
             Message::Challenge { cookie, .. } => {
                 let is_compared = self.handle_sync_challenge(now, &src, cookie);
                 if !is_compared && self.may_reply(now, slot, COST_HIGH) {
-                    self.announce_to(now, src, cookie);
+                    self.announce_to(now, src.clone(), cookie);
+                    // The mark then arrives with the `Feed`, instead of a round trip later.
+                    if sender.is_new && self.config.has_extensions() {
+                        self.request_mark(now, slot, &src, limit);
+                    }
                 }
             }
             Message::Compare { nonce, .. } => {

@@ -277,3 +277,18 @@ fn newcomer_does_not_wait_for_a_seed_that_died() {
         assert!(took <= 6 * SECOND, "after {millis} ms: {took:?}");
     }
 }
+
+/// Rule: REC-18, EXT-8
+#[test]
+fn join_takes_four_round_trips_after_departures() {
+    for count in [2, 8] {
+        let net = Net::new();
+        let mut members = after_two_failures(&net, count);
+        members.push(tagged(&net, 99));
+        let took = time_to_all_tags(&net, &mut members);
+        assert!(
+            took <= Duration::from_millis(180),
+            "among {count}: {took:?}"
+        );
+    }
+}
