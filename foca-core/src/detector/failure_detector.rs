@@ -35,6 +35,9 @@ pub(crate) struct FailureDetector<I> {
     pub(crate) confirmations: Confirmations<I>,
     /// Recently sent datagrams. `None` unless the caller reports ICMP errors.
     pub(crate) sent: Option<SentDatagrams<I>>,
+    /// The relay that most recently reached a target for this node. It is asked first, because
+    /// behind a firewall few others may.
+    pub(crate) proven_relay: Option<I>,
 }
 
 /// A `Ping`, or a `PingReq` to a relay.
@@ -64,6 +67,7 @@ impl<I: Identity> FailureDetector<I> {
             turns: 0,
             confirmations: Confirmations(Vec::new()),
             sent: None,
+            proven_relay: None,
         }
     }
 
@@ -242,7 +246,7 @@ impl<I: Identity> FailureDetector<I> {
     /// Handles an ack forwarded by a relay.
     pub(crate) fn on_forwarded_ack(&mut self, relay: &I, target: &I, number: u32) {
         let is_match = |ping: &Outstanding<I>| ping.is_relayed_by(relay, target, number);
-        match self
+        let is_first_ack = match self
             .probe
             .as_mut()
             .filter(|pending| is_match(&pending.ping))
@@ -252,6 +256,9 @@ impl<I: Identity> FailureDetector<I> {
                 .confirmations
                 .resolve(|pending| is_match(&pending.ping)),
         };
+        if is_first_ack && !cfg!(foca_small) {
+            self.proven_relay = Some(relay.clone());
+        }
     }
 
     /// Marks all outstanding probes of `target` as having caused an ICMP port unreachable error.

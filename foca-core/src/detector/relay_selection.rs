@@ -9,22 +9,28 @@ use crate::{Identity, Member, State};
 use foca_base::random::Random;
 
 /// Picks up to `wanted` random eligible members as relays for a probe. Alive members that have not
-/// relayed this probe yet are preferred, then the other alive members, then suspects.
+/// relayed this probe yet are preferred, then the other alive members, then suspects. Among
+/// equals, `proven` goes first.
 pub(crate) fn choose_relays<I: Identity>(
     members: &Members<I>,
     random: &mut Random,
     ping: &Outstanding<I>,
+    proven: Option<&I>,
     is_eligible: &dyn Fn(&I) -> bool,
     wanted: usize,
 ) -> Vec<I> {
     let mut fresh = Vec::new();
     let mut used = Vec::new();
     let mut suspects = Vec::new();
-    for slot in members
-        .table()
-        .draw_active(random)
+    let proven = proven
+        .filter(|_| !cfg!(foca_small))
+        .and_then(|id| members.find_active(id));
+    let drawn = members.table().draw_active(random);
+    let others = drawn
         .take(wanted + DRAWS_EXTRA_MAX)
-    {
+        .filter(|slot| Some(*slot) != proven);
+
+    for slot in proven.into_iter().chain(others) {
         let Member { id, state, .. } = &members[slot].member;
         if *id == ping.target || !is_eligible(id) {
             continue;

@@ -188,6 +188,7 @@ impl<T: Types> Machine<T> {
             &self.members,
             &mut self.random,
             &confirmation.ping,
+            self.detector.proven_relay.as_ref(),
             &|id| !confirmations.contains(id),
             observers,
         );

@@ -125,7 +125,15 @@ impl<T: Types> Machine<T> {
         let relays = match self.members.find_active(target) {
             Some(_) => {
                 let random = &mut self.random;
-                choose_relays(&self.members, random, &probe.ping, &|_| true, wanted)
+                let proven = self.detector.proven_relay.as_ref();
+                choose_relays(
+                    &self.members,
+                    random,
+                    &probe.ping,
+                    proven,
+                    &|_| true,
+                    wanted,
+                )
             }
             None => Vec::new(),
         };

@@ -671,3 +671,46 @@ fn outage_postpones_nothing_without_patience() {
         seconds(5),
     );
 }
+
+/// Returns a scenario in which only peer 7 reaches the victim, and has done so once.
+fn with_proven_relay() -> Scenario {
+    let mut scenario = Scenario::new(&config(), 13, RelayReply::Ack);
+    scenario.responding = vec![7];
+    while !scenario.relays().contains(&7) {
+        scenario.advance(seconds(1));
+    }
+    scenario.log.clear();
+    scenario
+}
+
+/// Rule: PROBE-17
+#[test]
+fn relay_that_worked_last_is_asked_first() {
+    let mut scenario = with_proven_relay();
+    let (origin, number) = (id(VICTIM), 1);
+    // An ack that was not requested proves nothing.
+    scenario.deliver(8, Message::ForwardedAck { origin, number });
+    scenario.advance(seconds(400));
+    assert_eq!(scenario.relays()[..4], [7; 4]);
+
+    scenario.responding = vec![9];
+    scenario.advance(seconds(400));
+    assert!(scenario.relays().ends_with(&[9; 3]));
+    assert_eq!(scenario.fixture.events(), []);
+}
+
+/// Rule: PROBE-17
+#[test]
+fn proven_relay_is_not_asked_once_it_is_suspected_or_has_left() {
+    for state in [State::Suspect, State::Left] {
+        let mut scenario = with_proven_relay();
+        while scenario.pings().is_empty() {
+            scenario.advance(millis(100));
+        }
+        let now = scenario.fixture.now;
+        scenario.fixture.node.merge(now, [member(7, 0, state)]);
+        scenario.advance(seconds(4));
+        let relays = scenario.relays();
+        assert!(relays.len() > 3 && !relays.contains(&7), "{relays:?}");
+    }
+}
