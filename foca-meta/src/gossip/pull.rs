@@ -9,7 +9,7 @@ use core::time::Duration;
 use foca_core::Instant;
 
 use crate::outbox::{DATAGRAMS_PER_WANT, Peer, datagrams_from};
-use crate::store::key::Key;
+use crate::store::key::{Key, is_event};
 use crate::wire::entry::{Content, Fragment};
 
 /// Maximum number of missing metadata values and events that are tracked for fetching. A later
@@ -304,6 +304,8 @@ impl<I: Clone + PartialEq> Pulls<I> {
             // Back off, because the response may only be late. Doubling would stall lossy links.
             // A long queue already spaces the attempts, and all of it waits for this timeout.
             let backoff = (usize::from(pull.attempts) / windows).max(1);
+            // Peers soon evict an event, and a late response to its request counts anyway.
+            let backoff = if is_event(key) { 1 } else { backoff };
             pull.due = now + timeout.saturating_mul(backoff as u32);
             self.next = self.next.min(pull.due);
             pull.attempts += 1;
@@ -657,5 +659,26 @@ mod tests {
         }
         let requests = core::iter::from_fn(|| pulls.next_request(Instant::ZERO, TIMEOUT));
         assert!(requests.map(|request| request.key).eq(64..128));
+    }
+
+    /// Handles the timer at a multiple of the timeout, and returns the keys that are requested.
+    fn requests_at(pulls: &mut Pulls<u8>, timeouts: u32) -> Vec<Key> {
+        let now = Instant::ZERO + TIMEOUT * timeouts;
+        pulls.handle_timeout(now);
+        core::iter::from_fn(|| Some(pulls.next_request(now, TIMEOUT)?.key)).collect()
+    }
+
+    /// Rule: EVENT-10
+    #[test]
+    fn only_requests_for_values_back_off() {
+        let times = |key| {
+            let mut pulls = Pulls::new();
+            pulls.add_announced(key, 1, &Peer::unsolicited(1), true);
+            let times = (0..100).filter(|at| requests_at(&mut pulls, *at) == [key]);
+            times.collect::<Vec<_>>()
+        };
+        let (event, value) = (Key::MAX, 0);
+        assert_eq!(times(event), [0, 1, 2, 3, 4, 5, 6, 7]);
+        assert_eq!(times(value), [0, 1, 2, 4, 7, 11, 16, 22]);
     }
 }
