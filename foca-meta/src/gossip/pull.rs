@@ -51,6 +51,8 @@ enum Stage {
 pub(crate) struct Pull<I> {
     stage: Stage,
     due: Instant,
+    /// When the first of the current attempts was sent.
+    first_sent: Instant,
     /// Number of requests sent since the most recent fragment arrived.
     attempts: u8,
     /// A peer that has the missing value or event, or `None` to try a random peer.
@@ -166,6 +168,10 @@ pub(crate) struct Pulls<I> {
     partial: usize,
     /// A lower bound on the time at which the next request is due or times out.
     next: Instant,
+    /// When the request with the latest response was sent. The responses to requests since then may
+    /// be queued behind it, so those do not time out before `queued_until`.
+    answered: Instant,
+    queued_until: Instant,
     pub(crate) repeated: u64,
     pub(crate) dropped: u64,
 }
@@ -178,6 +184,8 @@ impl<I: Clone + PartialEq> Pulls<I> {
             expected: 0,
             partial: 0,
             next: Instant::MAX,
+            answered: Instant::MAX,
+            queued_until: Instant::ZERO,
             repeated: 0,
             dropped: 0,
         }
@@ -256,6 +264,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
         let pull = Pull {
             stage: Stage::Delayed,
             due,
+            first_sent: Instant::MAX,
             attempts: 0,
             from,
             is_gossip,
@@ -308,6 +317,9 @@ impl<I: Clone + PartialEq> Pulls<I> {
             let backoff = if is_event(key) { 1 } else { backoff };
             pull.due = now + timeout.saturating_mul(backoff as u32);
             self.next = self.next.min(pull.due);
+            if pull.attempts == 0 {
+                pull.first_sent = now;
+            }
             pull.attempts += 1;
             pull.stage = Stage::InFlight;
 
@@ -358,11 +370,12 @@ impl<I: Clone + PartialEq> Pulls<I> {
         pull.stage = Stage::Delayed;
     }
 
-    /// Repeats the request in flight no sooner than at `due`.
+    /// Repeats the request in flight, and all later ones, no sooner than at `due`.
     pub(crate) fn extend_timeout(&mut self, key: Key, due: Instant) {
         let pull = self.all.get_mut(&key);
         if let Some(pull) = pull.filter(|pull| pull.stage == Stage::InFlight) {
             pull.due = pull.due.max(due);
+            (self.answered, self.queued_until) = (pull.first_sent, due);
         }
     }
 
@@ -436,6 +449,10 @@ impl<I: Clone + PartialEq> Pulls<I> {
             };
             pull.due = Instant::MAX;
             if pull.stage == Stage::InFlight {
+                if pull.first_sent >= self.answered && now < self.queued_until {
+                    pull.due = self.queued_until;
+                    continue;
+                }
                 if pull.attempts >= ATTEMPTS_MAX {
                     self.dropped += 1;
                     has_abandoned = true;
@@ -680,5 +697,25 @@ mod tests {
         let (event, value) = (Key::MAX, 0);
         assert_eq!(times(event), [0, 1, 2, 3, 4, 5, 6, 7]);
         assert_eq!(times(value), [0, 1, 2, 4, 7, 11, 16, 22]);
+    }
+
+    /// Rule: META-16
+    #[test]
+    fn request_waits_only_for_responses_that_are_queued_before_its_own() {
+        for (answered, repeated) in [(2, [].as_slice()), (4, &[2]), (8, &[2, 4, 6])] {
+            let mut pulls = Pulls::new();
+            for (key, sent) in [(2, 0), (4, 1), (6, 1)] {
+                pulls.add_announced(key, 1, &Peer::unsolicited(1), true);
+                assert!(
+                    pulls
+                        .next_request(Instant::from_micros(sent), TIMEOUT)
+                        .is_some()
+                );
+            }
+
+            pulls.extend_timeout(answered, Instant::ZERO + TIMEOUT * 3);
+            assert_eq!(requests_at(&mut pulls, 2), repeated, "{answered}");
+            assert_eq!(requests_at(&mut pulls, 3), [2, 4, 6], "the queue is idle");
+        }
     }
 }
