@@ -76,6 +76,14 @@ groups:
     annotations:
       summary: '{{ $labels.member_name }}, {{ $labels.member_addr }} left and did not return'
       description: 'Run `systemctl status foca-agent` on that host. If it is retired, run `foca-agent forget` with its address on another.'
+  # One alert for the cluster, because both ends name each other, and one firewall blocks many links.
+  - alert: LinkBlocked
+    expr: count by (cluster, exported_cluster) (foca_view_hash and on (job, instance) foca_member_relayed)
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} members of cluster {{ or $labels.exported_cluster $labels.cluster }} cannot reach some peer directly'
+      description: 'Run `foca-agent ping` on the host that the metric foca_member_relayed names most often, and check its firewall.'
   # A member that returns at once may never fire MemberDown. Setting the clock changes the start time too, but resets no counter.
   - alert: AgentRestarting
     expr: |

@@ -21,6 +21,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
 
     /// Takes the target of the most recent probe that succeeded through a relay, and whose
     /// direct ack never arrived. Call it after [`handle_timeout`](Self::handle_timeout).
+    ///
+    /// After [`handle_datagram`](Self::handle_datagram), it is the target of a failed probe that a
+    /// relay has reached since.
     #[must_use]
     pub fn take_relayed_probe(&mut self) -> Option<I> {
         self.machine.last_relayed_probe.take()

@@ -352,6 +352,21 @@ def test_wrong_clock(case, minutes, scraped):
     case.expect(left(hosts[7]), (16, 18))
 
 
+@pytest.mark.parametrize("size, blocked", [(3, 1), (8, 1), (12, 8)])
+def test_firewall_blocks_links(case, size, blocked):
+    """One alert covers all links, and ends with the repair."""
+    cluster, hosts = case.cluster(size)
+    links = [(peer, hosts[-1]) for peer in hosts[-1 - blocked : -1]]
+    cluster.firewall = {START: links, START + 12 * MINUTE: []}
+    case.expect([Alert("LinkBlocked", cluster)], (9, 11), ended=15)
+
+
+def test_loss_and_a_blip_block_no_link(case):
+    _, hosts = case.cluster(10, loss_percent=25)
+    cut_off(hosts[5:], 4)
+    case.expect_none(15)
+
+
 def test_agent_keeps_crashing(case):
     cluster, hosts = case.cluster(4)
     crash_loop(hosts[1])
@@ -543,8 +558,11 @@ def test_annotations(case):
     old, [survivor, victim] = case.cluster(2, "old")
     survivor.outdated = range(NEVER)
     victim.crash()
+    walled, [_, sender, receiver] = case.cluster(3, "dmz")
+    walled.firewall = {START: [(sender, receiver)]}
 
     summaries = [
+        (Alert("LinkBlocked", walled), "2 members of cluster dmz cannot reach some peer directly"),
         (*left(hosts[0]), "host0, 10.0.0.1:7946 left and did not return"),
         (*down(hosts[1]), "host1, 10.0.0.2:7946 is down"),
         (Alert("MemberDown", old), "a member of cluster old is down"),

@@ -293,6 +293,12 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         }
     }
 
+    /// Returns whether a failed probe started this, rather than an ICMP error for another datagram.
+    #[cfg(feature = "extensions")]
+    pub(crate) const fn follows_probe(&self) -> bool {
+        self.probe_number != self.ping.number
+    }
+
     /// Returns whether a quorum of relays has confirmed the failure.
     pub(crate) const fn is_agreed(&self) -> bool {
         self.down_at.is_some()

@@ -64,8 +64,7 @@ impl<T: Types> Machine<T> {
                 self.relay_ack(now, slot, (requester, src, number), datagram_bytes);
             }
             Message::ForwardedAck { origin, number } => {
-                self.detector.on_forwarded_ack(&src, &origin, number);
-                self.schedule_probe();
+                self.on_forwarded_ack(&src, &origin, number)
             }
             Message::Nack { origin, number } => {
                 let counts = self.detector.on_nack(&src, &origin, number);
@@ -143,6 +142,18 @@ impl<T: Types> Machine<T> {
         }
         self.schedule_probe();
         self.members.verify(slot);
+    }
+
+    fn on_forwarded_ack(&mut self, relay: &T::I, target: &T::I, number: u32) {
+        #[cfg(feature = "extensions")]
+        if let Some(confirmation) = self.detector.confirmations.find(target)
+            && confirmation.follows_probe()
+            && confirmation.ping.is_relayed_by(relay, target, number)
+        {
+            self.last_relayed_probe = Some(target.clone());
+        }
+        self.detector.on_forwarded_ack(relay, target, number);
+        self.schedule_probe();
     }
 
     /// Handles an `Ack` that matches no probe. On `Wire::Foca2` it may echo a one-byte address

@@ -7,10 +7,15 @@ use crate::node::extension::Extension;
 use crate::node::isolation::IsolationDetector;
 use crate::node::name_conflict::NameConflict;
 use crate::node::overload_log::OverloadLog;
-use crate::node::probe_failures::ProbeFailureLog;
+use crate::node::probe_failures::{ProbeFailureLog, RELAYED_PROBES_MIN};
 use crate::node::reject_log::RejectLog;
 use crate::node::slow_network::SlowNetwork;
 use crate::{Addressable, Endpoint};
+
+/// Number of direct requests that follow each of the last relayed probes before a link counts as
+/// blocked. At 25 % packet loss, the probes alone would all fail once in 750 times; with these
+/// requests, once in 15 million.
+const LINK_TESTS: usize = 3;
 
 pub(crate) struct Diagnostics<I: Addressable> {
     pub(crate) isolation: IsolationDetector,
@@ -21,6 +26,7 @@ pub(crate) struct Diagnostics<I: Addressable> {
     overload: OverloadLog,
     /// Throttles the warning that peers suspected this node.
     suspicion_log: LogThrottle,
+    blocked_link_log: LogThrottle,
 }
 
 impl<I: Addressable> Diagnostics<I> {
@@ -33,6 +39,7 @@ impl<I: Addressable> Diagnostics<I> {
             slow_network: SlowNetwork::default(),
             overload: OverloadLog::default(),
             suspicion_log: LogThrottle::default(),
+            blocked_link_log: LogThrottle::default(),
         }
     }
 
@@ -43,8 +50,31 @@ impl<I: Addressable> Diagnostics<I> {
         }
         if evidence.was_suspected && self.suspicion_log.admit(now) {
             tracing::warn!(
-                "other members suspected this one, because its acks were late or lost; if it is \
+                "other members suspected this one, because its acks were late or lost; if \
+                 `foca-agent ping` shows silent peers, check the firewalls; otherwise, if it is \
                  declared down, raise `pause_tolerance` (the agent's --pause-tolerance) on all members"
+            );
+        }
+    }
+
+    /// Handles a probe that only a relay has answered, and warns if the link is blocked.
+    pub(super) fn on_relayed<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        peer: &I,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        let probes = self.probe_failures.count_relayed(peer);
+        if (RELAYED_PROBES_MIN / 2..RELAYED_PROBES_MIN).contains(&probes) {
+            // Every member responds to an `Announce`, even one without extensions.
+            for _ in 0..LINK_TESTS {
+                let _ = foca.announce(now, peer.addr());
+            }
+        } else if probes == RELAYED_PROBES_MIN && self.blocked_link_log.admit(now) {
+            tracing::warn!(
+                "{} responds only through relays, so queries to it fail: check the firewalls in \
+                 both directions; the metric foca_member_relayed names all such peers",
+                peer.endpoint()
             );
         }
     }

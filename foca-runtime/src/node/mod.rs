@@ -180,6 +180,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             Ok(()) => {
                 self.diagnostics
                     .on_accepted(now, self.foca.config(), evidence);
+                // This probe was recorded when it failed, as it does at once if a firewall rejects.
+                if let Some(id) = self.foca.take_relayed_probe() {
+                    self.diagnostics.on_relayed(now, &id, &mut self.foca);
+                }
                 if let Some(meta) = &mut self.extension.meta {
                     meta.handle_extension(now, &mut self.foca);
                     if let Some(sender) = meta.poll_malformed_sender() {
@@ -201,7 +205,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     pub fn handle_timeout(&mut self, now: Instant) {
         if self.foca.poll_timeout().is_some_and(|due| due <= now) {
             self.foca.handle_timeout(now);
-            self.record_probe_failure();
+            self.record_probe_failure(now);
         }
         if let Some(meta) = &mut self.extension.meta {
             meta.handle_timeout(now, &mut self.foca);
@@ -228,15 +232,16 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// it.
     pub fn handle_refused(&mut self, now: Instant, quoted: &[u8]) {
         self.foca.handle_port_unreachable(now, quoted);
-        self.record_probe_failure();
+        self.record_probe_failure(now);
     }
 
-    fn record_probe_failure(&mut self) {
-        let log = &mut self.diagnostics.probe_failures;
+    fn record_probe_failure(&mut self, now: Instant) {
         if let Some(id) = self.foca.take_relayed_probe() {
-            log.record_relayed(id);
+            self.diagnostics.probe_failures.record(id.clone());
+            self.diagnostics.on_relayed(now, &id, &mut self.foca);
         }
         if let Some(id) = self.foca.take_probe_failure() {
+            let log = &mut self.diagnostics.probe_failures;
             log.record(id);
             log.has_new = true;
         }

@@ -10,8 +10,7 @@ use foca_core::Identity;
 pub const PROBE_FAILURES_MAX: usize = 256;
 
 /// Number of consecutive relayed probes after which a peer counts as reachable only through relays.
-/// With 10 % packet loss, about two in a million such series occur by chance.
-const RELAYED_PROBES_MIN: u64 = 8;
+pub(super) const RELAYED_PROBES_MIN: u64 = 8;
 
 /// The probes from this node that one peer did not acknowledge directly.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -63,10 +62,14 @@ impl<I: Identity> ProbeFailureLog<I> {
         self.relayed.remove(addr);
     }
 
-    pub(super) fn record_relayed(&mut self, id: I) {
-        *self.relayed.entry(id.addr().clone()).or_default() += 1;
+    /// Counts a recorded probe as relayed. Returns how many are since the last direct response.
+    pub(super) fn count_relayed(&mut self, id: &I) -> u64 {
         self.relayed_total += 1;
-        self.record(id);
+        let Some(probes) = self.relayed.get_mut(id.addr()) else {
+            return 0;
+        };
+        *probes += 1;
+        *probes
     }
 
     pub(crate) fn record(&mut self, id: I) {
@@ -76,6 +79,7 @@ impl<I: Identity> ProbeFailureLog<I> {
             self.relayed.remove(self.members.remove(0).id.addr());
             self.forgotten += 1;
         }
+        self.relayed.entry(id.addr().clone()).or_default();
         self.members.push(ProbeFailures {
             id,
             times: times + 1,
@@ -94,7 +98,7 @@ mod tests {
         let id = |port| NodeId::new(([10, 0, 0, 1], port as u16).into(), 1);
         let mut probe_failures = ProbeFailureLog::new();
         for port in (0..PROBE_FAILURES_MAX).chain([0, 1_000]) {
-            probe_failures.record_relayed(id(port));
+            probe_failures.record(id(port));
         }
         assert_eq!(probe_failures.relayed.len(), PROBE_FAILURES_MAX);
         let times = |port| {

@@ -50,6 +50,8 @@ enum Action {
     Block(SocketAddr),
     /// Separates these hosts from the others, and ends an earlier partition.
     CutOff(BTreeSet<SocketAddr>),
+    /// Drops the datagrams of these senders and receivers, and ends an earlier partition.
+    Firewall(BTreeSet<(SocketAddr, SocketAddr)>),
     /// Makes a node suspect a peer, as after a lost probe.
     Suspect(SocketAddr, SocketAddr),
     /// Makes all nodes forget a departed member.
@@ -143,6 +145,10 @@ fn main() -> Result<(), Box<dyn Error>> {
             Action::CutOff(side) => {
                 let side = side.clone();
                 network.partition(move |from, to| side.contains(from) != side.contains(to));
+            }
+            Action::Firewall(links) => {
+                let links = links.clone();
+                network.partition(move |from, to| links.contains(&(*from, *to)));
             }
             Action::Suspect(addr, peer) => command(&mut network, addr, |node| {
                 let state = State::Suspect;

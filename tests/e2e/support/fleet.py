@@ -155,6 +155,8 @@ class Cluster:
     # Returns further labels of a target.
     target_labels: Callable[[Host], Labels] = lambda _: {}
     hosts: list[Host] = field(default_factory=list)
+    # The senders and receivers whose datagrams are dropped from each time on.
+    firewall: dict[int, list[tuple[Host, Host]]] = field(default_factory=dict)
 
     def steps(self, end: int) -> list[Step]:
         steps = [step for host in self.hosts for step in host.steps()]
@@ -163,6 +165,8 @@ class Cluster:
         for now in {time for cut in cuts for time in (cut.start, cut.stop)}:
             side = [host.addr for host in self.hosts if now in host.cut_off]
             steps.append((now, {"cut_off": side}))
+        for now, links in self.firewall.items():
+            steps.append((now, {"firewall": [[host.addr for host in link] for link in links]}))
 
         for host in self.hosts:
             times = host.scrape_times(INTERVAL_MIN, end) if host.is_scraped else []

@@ -99,6 +99,72 @@ fn ordinary_loss_names_no_peer() {
     assert!(members.iter().map(relayed_probes).sum::<u64>() > 200);
 }
 
+fn link_warnings(log: &Log) -> usize {
+    log.text().matches("responds only through relays").count()
+}
+
+/// Rule: PROBE-18
+#[test]
+fn firewall_is_logged_once_per_link_and_minute() {
+    let log = Log::begin();
+    let net = Net::new();
+    let mut members = [0, 1, 2, 3].map(|n| lan_member(&net, n));
+    net.run(&mut members.each_mut(), 10 * SECOND);
+    net.cut(&[3], &[1, 2]);
+    net.run(&mut members.each_mut(), 300 * SECOND);
+    let named = members
+        .each_ref()
+        .map(|member| relayed_series(member).len());
+    assert_eq!(named, [0, 1, 1, 2]);
+    assert_eq!(link_warnings(&log), 3, "{}", log.text());
+}
+
+/// Rule: PROBE-18
+#[test]
+fn rejecting_firewall_is_named_unless_it_is_brief() {
+    let log = Log::begin();
+    let net = Net::new();
+    let mut members = [0, 1, 2].map(|n| lan_member(&net, n));
+    net.run(&mut members.each_mut(), 10 * SECOND);
+    for (seconds, named) in [(10, 0), (60, 1)] {
+        net.socket(1, |socket| socket.rejected_by = vec![Net::addr(2)]);
+        net.socket(2, |socket| socket.rejected_by = vec![Net::addr(1)]);
+        net.run(&mut members.each_mut(), seconds * SECOND);
+        let series = members
+            .each_ref()
+            .map(|member| relayed_series(member).len());
+        assert_eq!(
+            (series, link_warnings(&log)),
+            ([0, named, named], 2 * named)
+        );
+
+        for n in [1, 2] {
+            net.socket(n, |socket| socket.rejected_by.clear());
+        }
+        net.run(&mut members.each_mut(), 10 * SECOND);
+        assert_eq!(members.each_ref().map(relayed_series), [[""; 0]; 3]);
+    }
+}
+
+/// Rule: PROBE-18
+#[test]
+fn heavy_loss_partition_and_crash_block_no_link() {
+    let log = Log::begin();
+    let net = Net::new();
+    let mut members = [0, 1, 2, 3, 4].map(|n| lan_member(&net, n));
+    net.lose_percent(25);
+    net.run(&mut members.each_mut(), 3_600 * SECOND);
+    net.lose_percent(0);
+    for seconds in [4, 60] {
+        net.cut(&[0, 1], &[2, 3, 4]);
+        net.run(&mut members.each_mut(), seconds * SECOND);
+        net.heal();
+        net.run(&mut members.each_mut(), 60 * SECOND);
+    }
+    net.run(&mut members.each_mut()[1..], 60 * SECOND);
+    assert_eq!(link_warnings(&log), 0);
+}
+
 #[test]
 fn rejections_are_reported_while_they_last() {
     let net = Net::new();

@@ -41,6 +41,8 @@ struct State {
     reading_takes: Duration,
     /// Drops every `loss_every`th datagram; 0 disables loss.
     loss_every: u64,
+    /// Drops this share of datagrams at random.
+    loss_percent: u64,
     /// The senders and receivers between which all datagrams are lost.
     cuts: BTreeSet<(SocketAddr, SocketAddr)>,
     sent: u64,
@@ -61,6 +63,9 @@ pub(crate) struct Socket {
     pub(crate) receives_fail: Option<io::ErrorKind>,
     pub(crate) sends_fail: Option<io::ErrorKind>,
     pub(crate) is_blocked: bool,
+    /// The destinations that respond with ICMP port unreachable, as a firewall that rejects does.
+    pub(crate) rejected_by: Vec<SocketAddr>,
+    icmp_errors: VecDeque<Datagram>,
     /// Diverts incoming datagrams to `held`.
     pub(crate) is_held: bool,
     pub(crate) held: Vec<Datagram>,
@@ -101,6 +106,7 @@ impl Net {
             latency: Duration::from_millis(1),
             reading_takes: Duration::ZERO,
             loss_every: 0,
+            loss_percent: 0,
             cuts: BTreeSet::new(),
             sent: 0,
             traffic: 0,
@@ -111,6 +117,10 @@ impl Net {
 
     pub(crate) fn lose_every(&self, loss_every: u64) {
         self.0.borrow_mut().loss_every = loss_every;
+    }
+
+    pub(crate) fn lose_percent(&self, percent: u64) {
+        self.0.borrow_mut().loss_percent = percent;
     }
 
     pub(crate) fn set_latency(&self, latency: Duration) {
@@ -440,6 +450,11 @@ impl Io for SimIo {
         if let Some(kind) = self.socket(|socket| socket.sends_fail) {
             return Poll::Ready(Err(kind.into()));
         }
+        if self.socket(|socket| socket.rejected_by.contains(&to)) {
+            self.socket(|socket| socket.icmp_errors.push_back((datagram.to_vec(), to)));
+            return Poll::Ready(Ok(()));
+        }
+
         let mut state = self.net.0.borrow_mut();
         state.sent += 1;
         let sent = state.sent;
@@ -447,12 +462,25 @@ impl Io for SimIo {
         let mut hasher = DefaultHasher::new();
         (state.traffic, at, to, datagram).hash(&mut hasher);
         state.traffic = hasher.finish();
-        let is_lost = state.loss_every != 0 && sent.is_multiple_of(state.loss_every);
+        let is_lost = (state.loss_every != 0 && sent.is_multiple_of(state.loss_every))
+            || state.traffic % 100 < state.loss_percent;
         if !is_lost && !state.cuts.contains(&(self.addr, to)) {
             let datagram = (datagram.to_vec(), self.addr);
             state.in_flight.insert((at, sent), (to, datagram));
         }
         Poll::Ready(Ok(()))
+    }
+
+    fn poll_refused(
+        &mut self,
+        _: &mut Context<'_>,
+        quoted: &mut [u8],
+    ) -> Poll<(usize, SocketAddr)> {
+        let Some((datagram, to)) = self.socket(|socket| socket.icmp_errors.pop_front()) else {
+            return Poll::Pending;
+        };
+        quoted[..datagram.len()].copy_from_slice(&datagram);
+        Poll::Ready((datagram.len(), to))
     }
 
     fn suspended(&self) -> Duration {
