@@ -66,25 +66,32 @@ fn long_round_trips_of_the_fast_preset_do_not_stop_a_pull() {
 /// Rule: META-10
 #[test]
 fn duplicated_response_does_not_end_the_pull_of_a_later_version() {
-    let mut network = cluster(2, 1);
-    network.run_for(seconds(5));
-    let repeated = datagram(&mut network, 0, 1, |writer| {
-        let first = value(0, 0);
-        writer.bytes(&[0, 0, 5])?;
-        writer.with(|out| PostcardCodec.encode_identity(&member(0, 1), out))?;
-        // The version, the length, the offset and the length of the fragment.
-        writer.bytes(&[1, first.len() as u8, 0, first.len() as u8])?;
-        writer.bytes(&first)
-    });
-    set(&mut network, 0, &long(20_000, 0));
-    // Less than the time until the change is announced again.
-    for _ in 0..50 {
-        network.inject(&addr(1), &repeated);
-        network.run_for(millis(1));
+    for seed in 0..100 {
+        let mut network = cluster(2, seed);
+        // Reordered fragments can cost a timeout, which would hide whether the pull has ended.
+        network.set_link(Link {
+            latency: millis(1)..=millis(1),
+            ..Link::default()
+        });
+        network.run_for(seconds(5));
+        let repeated = datagram(&mut network, 0, 1, |writer| {
+            let first = value(0, 0);
+            writer.bytes(&[0, 0, 5])?;
+            writer.with(|out| PostcardCodec.encode_identity(&member(0, 1), out))?;
+            // The version, the length, the offset and the length of the fragment.
+            writer.bytes(&[1, first.len() as u8, 0, first.len() as u8])?;
+            writer.bytes(&first)
+        });
+        set(&mut network, 0, &long(20_000, 0));
+        // Less than the time until the change is announced again.
+        for _ in 0..50 {
+            network.inject(&addr(1), &repeated);
+            network.run_for(millis(1));
+        }
+        let meta = network.machine(&addr(1)).expect("a member").meta.as_ref();
+        assert_eq!(meta.expect("enabled").stats().datagrams_malformed, 0);
+        assert!(all_see(&network, 0, Some(&long(20_000, 0))), "seed {seed}");
     }
-    let meta = network.machine(&addr(1)).expect("a member").meta.as_ref();
-    assert_eq!(meta.expect("enabled").stats().datagrams_malformed, 0);
-    assert!(all_see(&network, 0, Some(&long(20_000, 0))));
 }
 
 fn black_holes(network: &Hosts) -> u64 {
