@@ -366,7 +366,11 @@ fn all_members_suppress_the_same_member() {
     // A new member has not seen the earlier flapping.
     network.insert(addr(20), node(id(20), config, 99));
     announce(&mut network, 20, 0);
-    network.run_for(seconds(300));
+    let has_suppressed = |network: &support::Cluster| {
+        let newcomer = network.machine(&addr(20)).expect("a member");
+        newcomer.stats().members_damped == 1
+    };
+    assert!(network.run_until_condition(network.now() + seconds(600), has_suppressed));
     assert!(
         healthy()
             .chain([20])
