@@ -321,7 +321,6 @@ impl Addresses {
             let moved = detected.filter(|addr| *addr != id.socket_addr());
             AddressReport {
                 is_assigned: route::is_assigned(id.socket_addr().ip()),
-                follows_seeds: self.advertise.is_none() && self.detected.get().is_some(),
                 moved: moved.map(|addr| NodeId::new(addr, id.generation())),
             }
         };

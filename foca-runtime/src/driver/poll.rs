@@ -156,7 +156,18 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             has_progressed = true;
         }
         let names = state.engine.node.poll_lookup();
-        let address_check = state.engine.node.poll_address_check();
+
+        // This precedes sending, so that no response names an outdated address.
+        if let Some(probe) = &self.address_probe
+            && let Some((id, seeds)) = state.engine.node.poll_address_check()
+        {
+            drop(state);
+            let report = probe(&id, seeds);
+            let now;
+            (state, now) = shared.lock_at(self.io.now());
+            state.engine.node.handle_address_report(now, report);
+            has_progressed = true;
+        }
 
         let (mut state, sent) = self.send(cx, &shared, state);
         work = work.max(sent);
@@ -182,12 +193,6 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         if let Some(names) = names {
             let delayed = self.lookup.start(names);
             shared.lock().stats.lookups_delayed += delayed as u64;
-            work = work.max(Work::Done);
-        }
-        if let (Some((id, seeds)), Some(probe)) = (address_check, &self.address_probe) {
-            let report = probe(&id, seeds);
-            let (mut state, now) = shared.lock_at(self.io.now());
-            state.engine.node.handle_address_report(now, report);
             work = work.max(Work::Done);
         }
         if needs_host_ips {

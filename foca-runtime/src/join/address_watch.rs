@@ -2,6 +2,9 @@
 //!
 //! A detected address can be wrong while the host boots, so it follows the routes until a peer has
 //! reached this node. From then on peers depend on it, and its loss is only logged.
+//!
+//! The routes may have changed since the last periodic check, so until then an accepted datagram
+//! also causes one, before any response is sent.
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -21,10 +24,17 @@ pub(crate) type AddressProbe<I> =
 pub(crate) struct AddressReport<I> {
     /// Whether this host has the advertised address.
     pub(crate) is_assigned: bool,
-    /// Whether the address is detected from the routes to the seeds.
-    pub(crate) follows_seeds: bool,
     /// The identity at the detected address, if that differs from the advertised one.
     pub(crate) moved: Option<I>,
+}
+
+#[derive(Clone, Copy, Default, Eq, PartialEq)]
+enum Stage {
+    #[default]
+    Tentative,
+    /// A peer has reached this node, so the address becomes final if the next check confirms it.
+    Reached,
+    Final,
 }
 
 #[derive(Default)]
@@ -32,8 +42,9 @@ pub(crate) struct AddressWatch {
     /// `None` if the address is not checked.
     pub(crate) next_check: Option<Instant>,
     is_due: bool,
-    /// Whether a peer has reached this node, or the application has chosen an address.
-    pub(crate) is_final: bool,
+    stage: Stage,
+    /// A peer whose join request arrived at another address of this host since the last check.
+    pub(crate) redirected_peer: Option<SocketAddr>,
     /// `None` until the host has had the address, which behind NAT it never does.
     is_assigned: Option<bool>,
 }
@@ -41,7 +52,7 @@ pub(crate) struct AddressWatch {
 impl AddressWatch {
     pub(crate) fn handle_timeout(&mut self, now: Instant, config: &Config) {
         if self.next_check.is_some_and(|due| due <= now) {
-            let periods = if self.is_final { FINAL_PERIODS } else { 1 };
+            let periods = if self.is_final() { FINAL_PERIODS } else { 1 };
             self.next_check = Some(now + config.probe_period * periods);
             self.is_due = true;
         }
@@ -52,9 +63,23 @@ impl AddressWatch {
         self.is_assigned == Some(false)
     }
 
-    /// Makes a check due at once, unless the address is final.
-    pub(crate) const fn check_now(&mut self) {
-        self.is_due |= self.next_check.is_some() && !self.is_final;
+    pub(crate) fn is_final(&self) -> bool {
+        self.stage == Stage::Final
+    }
+
+    pub(crate) const fn make_final(&mut self) {
+        self.stage = Stage::Final;
+    }
+
+    /// Makes a check due after an accepted datagram, unless the address is final.
+    pub(crate) fn on_accepted(&mut self, proves_contact: bool) {
+        if self.is_final() || self.next_check.is_none() {
+            return;
+        }
+        self.is_due = true;
+        if proves_contact {
+            self.stage = Stage::Reached;
+        }
     }
 
     /// Returns whether a check is due, once.
@@ -64,12 +89,15 @@ impl AddressWatch {
 
     /// Starts over at a newly detected address, which this host has and no peer knows.
     pub(crate) const fn on_moved(&mut self) {
-        self.is_final = false;
+        self.stage = Stage::Tentative;
         self.is_assigned = Some(true);
     }
 
     /// Records whether this host has the advertised address `addr`, and logs a change.
     pub(crate) fn on_checked(&mut self, addr: impl Display, is_assigned: bool) {
+        if self.stage == Stage::Reached {
+            self.make_final();
+        }
         match (self.is_assigned, is_assigned) {
             (None, false) => return,
             (Some(true), false) => tracing::warn!(

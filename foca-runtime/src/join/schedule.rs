@@ -186,7 +186,7 @@ impl<A: Clone + Ord> SeedSchedule<A> {
         let turn = all.iter().cycle().skip(self.cursor).take(turns);
         let turn = turn.cloned().collect();
         self.cursor = (self.cursor + turns) % all.len().max(1);
-        self.resolve_now();
+        self.is_lookup_due = !self.names.is_empty();
         self.schedule(now, config);
         turn
     }
@@ -273,16 +273,6 @@ impl<A: Clone + Ord> SeedSchedule<A> {
 
     pub(crate) fn forget_alias(&mut self, alias: &A) {
         self.aliases.remove(alias);
-    }
-
-    /// Returns whether any seed is an address, or has resolved to one.
-    pub(crate) fn has_addrs(&self) -> bool {
-        self.iter().next().is_some()
-    }
-
-    /// Makes the seed host names due for resolution.
-    pub(crate) fn resolve_now(&mut self) {
-        self.is_lookup_due = !self.names.is_empty();
     }
 
     /// Returns the seed host names to resolve, once per round of join requests.

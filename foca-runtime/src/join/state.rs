@@ -3,12 +3,12 @@
 use foca_core::{Broadcasts, Codec, Event, Evidence, Foca, Instant, JoinSignal, Status};
 use foca_meta::Meta;
 
-use crate::Addressable;
 use crate::join::address_watch::AddressWatch;
 use crate::join::announcer::Announcer;
 use crate::join::progress::{JoinProgress, Missing};
 use crate::join::readiness::{Readiness, list_seeds};
 use crate::join::redirects::RedirectLog;
+use crate::{Address as _, Addressable};
 
 /// Average number of members that retry a failed seed early. If all did, the responses would keep a
 /// seed on a slow link too busy to ack probes, and it would be declared down again and again.
@@ -45,14 +45,17 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
             signal,
             None | Some(JoinSignal::Feed { .. } | JoinSignal::Announced { .. })
         );
-        if is_from_member
-            && evidence.is_some_and(|evidence| !evidence.is_unverified && !evidence.may_be_replayed)
-        {
-            self.announcer.awaits_contact = false;
-            self.address_watch.is_final = true;
-        }
-        if evidence.is_some_and(|evidence| evidence.has_same_members) {
-            self.progress.on_agreed(now);
+        if let Some(evidence) = evidence {
+            let proves_contact =
+                is_from_member && !evidence.is_unverified && !evidence.may_be_replayed;
+            self.announcer.awaits_contact &= !proves_contact;
+            self.address_watch.on_accepted(proves_contact);
+            if let Some(JoinSignal::Misaddressed { from, .. }) = &signal {
+                self.address_watch.redirected_peer = from.addr().to_socket_addr();
+            }
+            if evidence.has_same_members {
+                self.progress.on_agreed(now);
+            }
         }
         if let Some(signal) = signal {
             self.handle_signal(now, foca, signal);

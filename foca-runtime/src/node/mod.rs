@@ -266,7 +266,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     pub fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
         let is_move = next.addr() != self.identity().addr();
         self.foca.set_identity(now, next)?;
-        self.joining.address_watch.is_final |= is_move;
+        if is_move {
+            self.joining.address_watch.make_final();
+        }
         let was_flushing = self.leaving.is_flushing();
         self.leaving.stage = Stage::Staying;
         // A leave notice of the previous identity may still be blocked on the socket.

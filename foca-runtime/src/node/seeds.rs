@@ -62,36 +62,40 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         name: &str,
         found: io::Result<Vec<SocketAddr>>,
     ) -> usize {
-        let announcer = &mut self.joining.announcer;
-        let ignored = announcer.handle_lookup(now, &mut self.foca, name, found);
-        // The seeds may need another address, and their first response would make this one final.
-        if announcer.schedule.has_addrs() {
-            self.joining.address_watch.check_now();
-        }
-        ignored
+        self.joining
+            .announcer
+            .handle_lookup(now, &mut self.foca, name, found)
     }
 
     /// Returns the arguments for an [`AddressProbe`](crate::join::address_watch::AddressProbe), if
     /// one is due.
     pub(crate) fn poll_address_check(&mut self) -> Option<(I, Option<Vec<SocketAddr>>)> {
         self.joining.address_watch.poll_check().then(|| {
-            let seeds = self.joining.announcer.schedule.iter();
-            let seeds = seeds.filter_map(|seed| seed.to_socket_addr());
-            (
-                self.identity().clone(),
-                self.may_move().then(|| seeds.collect()),
-            )
+            let seeds = self.may_move().then(|| self.route_targets());
+            (self.identity().clone(), seeds)
         })
+    }
+
+    /// Returns the addresses whose routes select the advertised address.
+    fn route_targets(&mut self) -> Vec<SocketAddr> {
+        let schedule = &self.joining.announcer.schedule;
+        let mut targets: Vec<_> = schedule
+            .iter()
+            .filter_map(|seed| seed.to_socket_addr())
+            .collect();
+
+        // Until a name resolves the address is a guess, which a redirect would make final. So the
+        // peer stands in for the seeds.
+        let peer = self.joining.address_watch.redirected_peer.take();
+        let is_loopback = |seed: &SocketAddr| seed.ip().to_canonical().is_loopback();
+        if schedule.unresolved().next().is_some() && targets.iter().all(is_loopback) {
+            targets.extend(peer);
+        }
+        targets
     }
 
     /// Adopts a newly detected address, or else logs whether the advertised one was lost.
     pub(crate) fn handle_address_report(&mut self, now: Instant, report: AddressReport<I>) {
-        // The address is a guess until a name resolves. With the usual backoff, a peer could reach
-        // this node long before it notices a new network.
-        if report.follows_seeds && self.may_move() && !self.joining.announcer.schedule.has_addrs() {
-            self.joining.announcer.schedule.resolve_now();
-        }
-
         let former = self.identity().endpoint();
         if let Some(next) = report.moved.filter(|_| self.may_move())
             && self.set_identity(now, next).is_ok()
@@ -126,7 +130,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     fn may_move(&self) -> bool {
         // A new identity would cancel a leave.
         let is_member = matches!(self.status(), Status::Alone | Status::Joined);
-        is_member && !self.leaving.is_flushing() && !self.joining.address_watch.is_final
+        is_member && !self.leaving.is_flushing() && !self.joining.address_watch.is_final()
     }
 
     /// Re-evaluates readiness, and starts the periodic check if the node is not ready.
@@ -156,30 +160,74 @@ mod tests {
         NodeId::new(SocketAddr::from(([192, 0, 2, host], 7946)), 1)
     }
 
-    #[test]
-    fn names_are_looked_up_at_each_check_while_the_address_is_a_guess() {
-        let config = NodeConfig::new(id(1), PostcardCodec).seed_names(["seed"]);
-        let now = Instant::ZERO;
-        let mut node = Node::new(config.random_seed(1), now).unwrap();
-        node.joining.address_watch.next_check = Some(now);
-        let looks_up = |node: &mut Node<_, _, _>, follows_seeds| {
-            let report = AddressReport {
-                is_assigned: true,
-                follows_seeds,
-                moved: None,
-            };
-            node.handle_address_report(now, report);
-            node.poll_lookup().is_some()
-        };
-        assert!(looks_up(&mut node, true));
-        assert!(!looks_up(&mut node, false));
+    const UNCHANGED: AddressReport<NodeId> = AddressReport {
+        is_assigned: true,
+        moved: None,
+    };
 
-        // A check after a failed lookup would start the next one, in an endless loop.
-        node.handle_lookup(now, "seed", Ok(Vec::new()));
-        assert!(node.poll_address_check().is_none());
-        node.handle_lookup(now, "seed", Ok(vec![id(2).socket_addr()]));
-        assert!(node.poll_address_check().is_some());
-        assert!(!looks_up(&mut node, true));
+    type TestNode = Node<NodeId, PostcardCodec>;
+
+    fn watched(host: u8, seeds: &[u8], names: &[&str]) -> TestNode {
+        let config = NodeConfig::new(id(host), PostcardCodec)
+            .seeds(seeds.iter().map(|seed| id(*seed).socket_addr()))
+            .seed_names(names.iter().copied());
+        let mut node = Node::new(config.random_seed(host.into()), Instant::ZERO).unwrap();
+        node.handle_timeout(Instant::ZERO);
+        node.joining.address_watch.next_check = Some(Instant::ZERO);
+        node
+    }
+
+    fn deliver(from: &mut TestNode, to: &mut TestNode) {
+        let mut out = [0; 1_500];
+        while let Some((_, len)) = from.poll_transmit(Instant::ZERO, &mut out) {
+            let _ = to.handle_datagram(Instant::ZERO, &out[..len]);
+        }
+    }
+
+    #[test]
+    fn first_response_is_checked_before_the_address_is_final() {
+        let (mut node, mut seed) = (watched(1, &[2], &[]), watched(2, &[], &[]));
+        let moved = AddressReport {
+            moved: Some(id(3)),
+            ..UNCHANGED
+        };
+        for report in [moved, UNCHANGED] {
+            deliver(&mut node, &mut seed);
+            deliver(&mut seed, &mut node);
+            let (_, targets) = node.poll_address_check().unwrap();
+            assert_eq!(targets, Some(vec![id(2).socket_addr()]));
+            node.handle_address_report(Instant::ZERO, report);
+        }
+
+        deliver(&mut node, &mut seed);
+        deliver(&mut seed, &mut node);
+        assert!(node.poll_address_check().is_none() && !node.may_move());
+        assert!(seed.members().map(|member| member.id).eq([id(3)]));
+    }
+
+    #[test]
+    fn rejected_datagrams_cause_no_check() {
+        let mut node = watched(1, &[], &["seed"]);
+        assert!(node.handle_datagram(Instant::ZERO, b"noise").is_err());
+        assert!(node.poll_address_check().is_none() && node.may_move());
+    }
+
+    #[test]
+    fn redirected_peer_stands_in_only_for_unresolved_seeds() {
+        let targets = |mut node: TestNode, contacted_at| {
+            deliver(&mut watched(2, &[contacted_at], &[]), &mut node);
+            node.poll_address_check().unwrap().1.unwrap()
+        };
+        assert_eq!(
+            targets(watched(1, &[], &["seed"]), 9),
+            [id(2).socket_addr()]
+        );
+        assert_eq!(
+            targets(watched(1, &[3], &["seed"]), 9),
+            [id(3).socket_addr()]
+        );
+        assert_eq!(targets(watched(1, &[], &["seed"]), 1), []);
+        assert_eq!(targets(watched(1, &[], &[]), 9), []);
     }
 
     /// A wildcard socket receives what the node sends to its former address, and a busy process
@@ -191,13 +239,13 @@ mod tests {
                 let node = NodeConfig::new(id(1), PostcardCodec).config(config.clone());
                 let mut now = Instant::ZERO;
                 let mut node = Node::new(node.seeds(seeds).random_seed(1), now).unwrap();
+                node.joining.address_watch.next_check = Some(now);
                 let mut socket: Vec<Vec<u8>> = Vec::new();
 
                 for host in [2, 1, 2, 1, 3, 1, 2, 3] {
                     let moved = NodeId::new(id(host).socket_addr(), node.identity().generation());
                     let report = AddressReport {
                         is_assigned: false,
-                        follows_seeds: true,
                         moved: Some(moved),
                     };
                     node.handle_address_report(now, report);
@@ -206,6 +254,7 @@ mod tests {
                     for datagram in socket.drain(..) {
                         let _ = node.handle_datagram(now, &datagram);
                     }
+                    node.handle_address_report(now, UNCHANGED);
                     for _ in 0..100 {
                         now = now + Duration::from_millis(100);
                         node.handle_timeout(now);

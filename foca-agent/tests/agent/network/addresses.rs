@@ -334,6 +334,49 @@ fn only_address_is_used_until_the_seed_name_resolves() {
 }
 
 #[test]
+fn address_is_checked_before_a_peer_makes_it_final() {
+    if !is_isolated() {
+        return;
+    }
+    let directory = directory("checked-address");
+    replace_etc(&directory, "hosts", "");
+    replace_etc(&directory, "resolv.conf", "nameserver 127.0.0.1\n");
+    run("ip link add lan type bridge && ip link set lan up");
+    let host = Host::new(&directory, 1, "10.1.0.1/24", "172.17.0.1/16");
+    run(&format!(
+        "nsenter --net='{}' ip route add default dev eth0",
+        host.0
+    ));
+    run(&interface("uplink", "192.168.1.50/24"));
+    run("ip route add default via 192.168.1.1");
+    wait_until(TIMEOUT, "the interface is up", || {
+        (outcome("0.0.0.0 --check").0 == Some(0)).then_some(())
+    });
+
+    let config = directory.join("agent.toml");
+    for (seed, contacted_at, expected) in [
+        ("10.1.0.1", "10.1.0.2", "10.1.0.2:7946"),
+        ("10.1.0.1", "192.168.1.50", "10.1.0.2:7946"),
+        ("seed.test", "10.1.0.2", "10.1.0.2:7946"),
+        ("seed.test", "192.168.1.50", "192.168.1.50:7946"),
+    ] {
+        // The peer arrives long before the next periodic check.
+        run("ip addr flush dev lan");
+        let line = format!("0.0.0.0 -a {seed} --probe-interval 30s");
+        let late = Agent::spawn(agent(&line), directory.join("late"));
+        late.wait_for_file(&[addr("192.168.1.50:7946")]);
+
+        run("ip addr add 10.1.0.2/24 dev lan");
+        let text = format!("identity = 'eth0'\njoin = ['{contacted_at}']");
+        fs::write(&config, text).expect("a file");
+        let peer = host.start(&config);
+        for agent in [&peer, &late] {
+            agent.wait_for_file(&["10.1.0.1:7946", expected].map(addr));
+        }
+    }
+}
+
+#[test]
 fn detection_prefers_addresses_that_last() {
     if !has_tool("IPv6", &["test", "-e", "/proc/net/if_inet6"]) || !is_isolated() {
         return;
