@@ -11,11 +11,11 @@ use tokio::time::sleep;
 use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::persist::atomic_file::AtomicFile;
-use crate::persist::backup::{back_up_foreign, report_foreign};
+use crate::persist::backup::{back_up_foreign, read_addresses, report_foreign};
 use crate::persist::local_tags::LocalTags;
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
-use crate::persist::writer::{Kind, Writer, WriterTask};
+use crate::persist::writer::{FirstWrite, Kind, Writer, WriterTask};
 use crate::util::tasks::Tasks;
 
 /// Minimum interval between writes of the `--filename` file, which lists the members' addresses.
@@ -26,8 +26,8 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// They are created before joining the cluster, so that peers never see an agent that then fails to
 /// start.
 pub(crate) struct Files {
-    members: Option<AtomicFile>,
-    json: Option<AtomicFile>,
+    members: Option<(AtomicFile, FirstWrite)>,
+    json: Option<(AtomicFile, FirstWrite)>,
     state: Option<AtomicFile>,
     /// Peers from the state file that the node has yet to rejoin. See [`State::pending_peers`].
     pending_peers: Vec<SocketAddr>,
@@ -53,21 +53,16 @@ impl Files {
         Self::probe(options, state)?;
         member_files(options).for_each(|file| back_up_foreign(&file));
 
-        let create = |kind, path: Option<&Path>, contents: &str| {
-            path.map(|path| write_initial(kind, path, contents))
-                .transpose()
-        };
-        let members = create(
-            Kind::Members,
-            options.run.filename.as_deref(),
-            &format!("{addr}\n"),
-        )?;
-        let json = create(
-            Kind::Members,
-            options.members_json.as_deref(),
-            members_json::EMPTY,
-        )?;
-        let state_file = create(Kind::State, options.state.as_deref(), &state.to_json())?;
+        let [members, json, state_file] = paths.map(Option::as_deref);
+        let members = members
+            .map(|path| create_member_file(path, read_addresses(path), &format!("{addr}\n")))
+            .transpose()?;
+        let json = json
+            .map(|path| create_member_file(path, members_json::read(path), members_json::EMPTY))
+            .transpose()?;
+        let state_file = state_file
+            .map(|path| write_initial(Kind::State, path, &state.to_json()))
+            .transpose()?;
 
         Ok(Self {
             members,
@@ -86,14 +81,16 @@ impl Files {
         tags: &mut LocalTags,
         tasks: &mut Tasks,
     ) -> Vec<WriterTask> {
-        let members = self.members.map(|file| {
+        let members = self.members.map(|(file, first)| {
             let handle = handle.clone();
-            Writer::new(Kind::Members, file, INTERVAL, move || list(&handle.view()))
+            let contents = move || list(&handle.view());
+            (Writer::new(Kind::Members, file, INTERVAL, contents), first)
         });
-        let json = self.json.map(|file| {
+        let json = self.json.map(|(file, first)| {
             let handle = handle.clone();
             let contents = move || members_json::contents(&handle);
-            Writer::new(Kind::Members, file, members_json::INTERVAL, contents)
+            let writer = Writer::new(Kind::Members, file, members_json::INTERVAL, contents);
+            (writer, first)
         });
         let state = self.state.map(|file| {
             let handle = handle.clone();
@@ -108,9 +105,11 @@ impl Files {
             tasks.spawn(save_after_wait(state.clone(), handle.clone()));
         }
         tags.state.clone_from(&state);
+
+        let state = state.map(|writer| (writer, FirstWrite::Now));
         let writers = [members, json, state].into_iter().flatten();
         writers
-            .map(|writer| WriterTask::spawn(writer, handle, tasks))
+            .map(|(writer, first)| WriterTask::spawn(writer, first, handle, tasks))
             .collect()
     }
 
@@ -167,6 +166,23 @@ fn open(kind: Kind, path: &Path) -> io::Result<AtomicFile> {
         Kind::Members => file,
         Kind::State => file.private().durable(),
     })
+}
+
+/// Writes `initial` to a member file, unless it has the `previous` list of an earlier run.
+fn create_member_file(
+    path: &Path,
+    previous: Option<String>,
+    initial: &str,
+) -> Result<(AtomicFile, FirstWrite), Failure> {
+    let previous = previous.filter(|list| !list.trim().is_empty() && list != members_json::EMPTY);
+    // Only writing the list again proves that the file can be replaced.
+    if let Some(list) = previous
+        && let Ok(file) = write_initial(Kind::Members, path, &list)
+    {
+        return Ok((file, FirstWrite::WhenReady));
+    }
+    let file = write_initial(Kind::Members, path, initial)?;
+    Ok((file, FirstWrite::Now))
 }
 
 fn write_initial(kind: Kind, path: &Path, contents: &str) -> Result<AtomicFile, Failure> {

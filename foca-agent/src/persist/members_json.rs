@@ -1,6 +1,8 @@
 //! The `--members-json` file, which lists all active members with their tags.
 
+use std::fs;
 use std::io::{BufReader, Read};
+use std::path::Path;
 use std::time::Duration;
 
 use foca_http::to_json;
@@ -32,6 +34,13 @@ struct AnyMember {
 /// Returns whether `source` is a `--members-json` file of any version.
 pub(crate) fn is_member_list(source: impl Read) -> bool {
     serde_json::from_reader::<_, File<Vec<AnyMember>>>(BufReader::new(source)).is_ok()
+}
+
+/// Returns the contents of the file if it is a `--members-json` file.
+pub(crate) fn read(path: &Path) -> Option<String> {
+    // Parse it first, because a foreign file can have any size.
+    let is_list = fs::File::open(path).is_ok_and(is_member_list);
+    is_list.then(|| fs::read_to_string(path).ok())?
 }
 
 /// Returns the contents of the `--members-json` file for the node's current view.

@@ -67,6 +67,15 @@ impl fmt::Display for Kind {
     }
 }
 
+/// When a file first gets the view of this node.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum FirstWrite {
+    Now,
+    /// The file has the list of an earlier run, which is better than that of a joining node. The
+    /// runtime bounds the wait. If the node stops first, that list stays.
+    WhenReady,
+}
+
 /// A background task that rewrites one file whenever the membership changes.
 pub(crate) struct WriterTask(Kind, oneshot::Receiver<()>);
 
@@ -76,7 +85,12 @@ impl WriterTask {
     /// Between writes, the task pauses for at least the writer's interval. It pauses longer if
     /// needed to stay within [`BYTES_PER_SECOND_MAX`], and to spend at most half of its time
     /// writing.
-    pub(crate) fn spawn(writer: Writer, handle: &Handle, tasks: &mut Tasks) -> Self {
+    pub(crate) fn spawn(
+        writer: Writer,
+        first: FirstWrite,
+        handle: &Handle,
+        tasks: &mut Tasks,
+    ) -> Self {
         let (changes, changed) = watch::channel(());
         let mut updates = handle.watch();
         // Exits when the node stops.
@@ -86,8 +100,11 @@ impl WriterTask {
             }
         });
         let (kind, (finish, finished)) = (writer.kind, oneshot::channel());
+        let handle = handle.clone();
         tasks.spawn(async move {
-            write_loop(writer, changed, &FILE_WRITES_DELAYED).await;
+            if first == FirstWrite::Now || handle.ready().await.is_ok() {
+                write_loop(writer, changed, &FILE_WRITES_DELAYED).await;
+            }
             drop(finish);
         });
         Self(kind, finished)

@@ -1,6 +1,7 @@
 //! The files and sockets that an agent creates.
 
 mod member_file;
+mod restart;
 #[cfg(target_os = "linux")]
 mod socket_directory;
 mod state_file;

@@ -270,7 +270,19 @@ impl Agent {
     }
 
     /// Spawns `command` with `file` as its member file, and waits until it is listening.
-    pub(crate) fn spawn(mut command: Command, file: PathBuf) -> Self {
+    pub(crate) fn spawn(command: Command, file: PathBuf) -> Self {
+        // Otherwise the list of an earlier agent could satisfy `wait_for_file`.
+        let is_list = |text: String| {
+            !text.is_empty() && text.lines().all(|line| line.parse::<SocketAddr>().is_ok())
+        };
+        if fs::read_to_string(&file).is_ok_and(is_list) {
+            fs::write(&file, "").expect("a writable file");
+        }
+        Self::respawn(command, file)
+    }
+
+    /// Spawns `command` like [`spawn`](Self::spawn), but leaves an earlier list in `file`.
+    pub(crate) fn respawn(mut command: Command, file: PathBuf) -> Self {
         let child = command
             .arg("-f")
             .arg(&file)
