@@ -25,6 +25,7 @@ use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::context::Context;
 use crate::faults::{RaisedFault, raise};
+use crate::util::join_delay::JoinDelay;
 use crate::util::thread::unblock;
 use directory::Directory;
 use listener::{CHECK_INTERVAL, Listener};
@@ -141,7 +142,8 @@ impl Control {
         limits.connections_max = CONNECTIONS_MAX;
         limits.body_bytes_max = BODY_BYTES_MAX;
         let rejections = service.rejections();
-        let routes = Routes { service, context };
+        let handle = context.handle.clone();
+        let routes = JoinDelay::new(Routes { service, context }, handle);
         serve(listener, routes, limits, rejections).await;
     }
 }

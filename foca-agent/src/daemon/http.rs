@@ -4,13 +4,14 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 
 use foca_http::{Limits, StatusService, serve};
-use foca_runtime_tokio::Transports;
+use foca_runtime_tokio::{Handle, Transports};
 use tokio::runtime::Builder;
 use tracing::{info, warn};
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::util::address;
+use crate::util::join_delay::JoinDelay;
 use crate::util::tasks::Tasks;
 use crate::util::thread::spawn_thread;
 
@@ -51,11 +52,17 @@ impl HttpServer {
 
     /// Serves requests on a dedicated thread, so that they cannot delay the node's acks. The thread
     /// runs until the process exits, and a task in `tasks` passes on its panic.
-    pub(crate) fn serve(self, service: &StatusService, tasks: &mut Tasks) -> Result<(), Failure> {
+    pub(crate) fn serve(
+        self,
+        service: &StatusService,
+        handle: &Handle,
+        tasks: &mut Tasks,
+    ) -> Result<(), Failure> {
         info!("serving HTTP at http://{}/", self.addr);
         warn_if_public(self.addr);
         let rejections = service.rejections();
         let service = service.with_host_check(self.addr, self.names);
+        let service = JoinDelay::new(service, handle.clone());
         let runtime = Builder::new_current_thread().enable_all().build();
         let started = runtime.and_then(|runtime| {
             let listener = {

@@ -57,6 +57,7 @@ impl Listeners {
         if let Some(control) = self.control {
             tasks.spawn(control.serve(private, context.clone()));
         }
-        self.http.map_or(Ok(()), |http| http.serve(&public, tasks))
+        self.http
+            .map_or(Ok(()), |http| http.serve(&public, &context.handle, tasks))
     }
 }

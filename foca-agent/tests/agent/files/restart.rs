@@ -1,8 +1,9 @@
 //! What other programs read while an agent restarts.
 
-use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use crate::support::harness::{Agent, TIMEOUT, command, directory, wait_until};
 use crate::support::http::get;
@@ -104,4 +105,35 @@ fn unwritable_old_list_fails_at_startup() {
     fs::write("list", OLD_LIST).expect("a file");
     run("mount --bind -o ro list list");
     assert_eq!(outcome("-a 127.0.0.9 -f list").0, Some(7));
+}
+
+#[test]
+fn http_lists_wait_for_the_join() {
+    let directory = directory("restart-http");
+    for path in ["/v1/members", "/v1/targets?port=1"] {
+        let seed = paused_seed(&directory);
+        let start = Instant::now();
+        let agent = restart(&directory, seed.addr, "", "");
+        assert!(is_joining(&agent));
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                thread::sleep(Duration::from_millis(200));
+                seed.signal("CONT");
+            });
+            let list = get(&agent, path);
+            // On a busy machine the join can outlast the delay.
+            let is_late = start.elapsed() >= Duration::from_secs(2);
+            assert!(list.contains(&seed.addr.to_string()) || is_late, "{list}");
+        });
+    }
+}
+
+#[test]
+fn lone_agent_lists_itself_before_it_is_ready() {
+    let (_socket, seed) = unresponsive_seed();
+    let agent = restart(&directory("restart-lone-http"), seed, "", "");
+    let targets = get(&agent, "/v1/targets?port=1");
+    assert!(targets.starts_with("HTTP/1.1 200"), "{targets}");
+    assert!(targets.contains(&agent.addr.to_string()), "{targets}");
+    assert!(is_joining(&agent));
 }

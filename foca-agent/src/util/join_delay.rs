@@ -1,0 +1,67 @@
+//! A delay for requests that need the member list while the agent is joining.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use foca_runtime_tokio::Handle;
+use http::Request;
+use tokio::time::{Instant, timeout_at};
+use tower_service::Service;
+
+/// How long after startup requests can be delayed. Clients allow the agent at least 3 s.
+const DELAY_MAX: Duration = Duration::from_secs(2);
+
+/// The routes that list the cluster or send to it.
+const PATHS: [&str; 6] = [
+    "/v1/event",
+    "/v1/forget",
+    "/v1/members",
+    "/v1/query",
+    "/v1/tags",
+    "/v1/targets",
+];
+
+/// A service that holds requests for [`PATHS`] until the node is ready, so that a new agent does
+/// not present its own list as the cluster's.
+#[derive(Clone)]
+pub(crate) struct JoinDelay<S> {
+    service: S,
+    handle: Handle,
+    deadline: Instant,
+}
+
+impl<S> JoinDelay<S> {
+    pub(crate) fn new(service: S, handle: Handle) -> Self {
+        Self {
+            service,
+            handle,
+            deadline: Instant::now() + DELAY_MAX,
+        }
+    }
+}
+
+impl<S> Service<Request<Bytes>> for JoinDelay<S>
+where
+    S: Service<Request<Bytes>, Future: Send> + Clone + Send + 'static,
+{
+    type Response = S::Response;
+    type Error = S::Error;
+    type Future = Pin<Box<dyn Future<Output = Result<S::Response, S::Error>> + Send>>;
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.service.poll_ready(cx)
+    }
+
+    fn call(&mut self, request: Request<Bytes>) -> Self::Future {
+        let mut this = self.clone();
+        Box::pin(async move {
+            // Test the time first, because `ready` takes a lock that a stalled driver may hold.
+            if Instant::now() < this.deadline && PATHS.contains(&request.uri().path()) {
+                let _ = timeout_at(this.deadline, this.handle.ready()).await;
+            }
+            this.service.call(request).await
+        })
+    }
+}
