@@ -135,11 +135,10 @@ impl Agent {
 
         let status = head.split(' ').nth(1).unwrap_or_default();
         if status.starts_with('2') {
-            let mut headers = head.lines().filter_map(|line| line.split_once(": "));
-            if let Some((_, warning)) =
-                headers.find(|(name, _)| name.eq_ignore_ascii_case(WARNING_HEADER))
-            {
-                warn(warning);
+            for (name, value) in head.lines().filter_map(|line| line.split_once(": ")) {
+                if name.eq_ignore_ascii_case(WARNING_HEADER) {
+                    warn(value);
+                }
             }
             return Ok(reader);
         }

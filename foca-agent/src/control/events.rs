@@ -11,6 +11,7 @@ use foca_runtime_tokio::{Handle, MemberView, NodeId, State};
 use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 
+use crate::control::isolation::warn_if_isolated;
 use crate::control::query::parse_filters;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unavailable, unknown_member,
@@ -89,6 +90,8 @@ pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>,
     broadcast(handle, &NamedEvent::new(name, payload))?;
     let mut response = json(&serde_json::json!({}));
     *response.status_mut() = StatusCode::ACCEPTED;
+    let consequence = "peers may get this event later, even after newer ones";
+    warn_if_isolated(handle, &mut response, consequence);
     Ok(response)
 }
 
@@ -103,19 +106,24 @@ pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>
             return Err(bad_request("bad_json", message));
         }
     };
-    for event in &events {
-        broadcast(handle, event)?;
-        // Apply the event locally before responding, so that the next command sees the removal.
-        forget(handle, event, &handle.identity());
-    }
-    Ok(json(&ForgetResponse {
+
+    let mut response = json(&ForgetResponse {
         listed: !members.is_empty(),
         forgotten: members.len(),
         members: members
             .iter()
             .map(|member| MemberRef::new(member))
             .collect(),
-    }))
+    });
+    // Afterwards the agent may no longer know that it had peers.
+    warn_if_isolated(handle, &mut response, "only its own list changes for now");
+
+    for event in &events {
+        broadcast(handle, event)?;
+        // Apply the event locally before responding, so that the next command sees the removal.
+        forget(handle, event, &handle.identity());
+    }
+    Ok(response)
 }
 
 fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {

@@ -4,6 +4,7 @@
 
 pub(crate) mod directory;
 pub(crate) mod events;
+mod isolation;
 pub(crate) mod join;
 mod lifecycle;
 mod listener;

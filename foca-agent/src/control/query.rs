@@ -21,9 +21,11 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::cli::handler_spec::is_user_name;
+use crate::control::isolation::warn_if_isolated;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unknown_member,
 };
+use crate::election::LEADING;
 use crate::handlers::stderr::split_stderr;
 use crate::util::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
 use crate::util::member_ref::MemberRef;
@@ -68,6 +70,8 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
     }
 
     let (members, common) = query.select_targets(&handle.view())?;
+    // A named member is reported if it does not respond, and `lead` polls while it waits.
+    let is_for_cluster = query.member.is_empty() && query.name != LEADING;
     let body = if query.dry_run {
         let lines = members.iter().flat_map(|member| common.line(member, None));
         Body::from(lines.collect::<Vec<_>>())
@@ -95,6 +99,9 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
     let mut response = Response::new(body);
     let content_type = HeaderValue::from_static("application/x-ndjson");
     response.headers_mut().insert(CONTENT_TYPE, content_type);
+    if is_for_cluster {
+        warn_if_isolated(handle, &mut response, "only this agent can respond");
+    }
     Ok(response)
 }
 

@@ -14,6 +14,7 @@ use tracing::info;
 
 use crate::context::Context;
 use crate::control::events::{post_event, post_forget};
+use crate::control::isolation::warn_if_isolated;
 use crate::control::join::post_join;
 use crate::control::lifecycle::{post_leave, post_reload};
 use crate::control::query::query;
@@ -97,6 +98,8 @@ async fn set_tags(context: &Context, body: &[u8]) -> Result<Response<Body>, Prob
                 .headers_mut()
                 .insert(WARNING_HEADER, HeaderValue::from_static(warning));
         }
+        let consequence = "peers do not see this change yet";
+        warn_if_isolated(&context.handle, &mut response, consequence);
     }
     Ok(response)
 }

@@ -1,6 +1,6 @@
 //! Health checks and failure detector diagnostics.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use foca_core::{Broadcasts, Codec, Status};
 
@@ -52,6 +52,15 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn unreachable_seeds(&self) -> Vec<String> {
         self.with_node(|node| node.join_progress().unreachable_seeds())
+    }
+
+    /// Returns the time since this node last accepted a datagram, or else since it started.
+    // Only for foca-agent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn idle_time(&self) -> Duration {
+        self.shared()
+            .command(|state, now| state.engine.node.diagnostics().isolation.idle_time(now))
     }
 
     /// Returns the most recent time at which an anti-entropy round found a peer with the same

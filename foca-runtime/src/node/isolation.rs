@@ -31,6 +31,10 @@ impl IsolationDetector {
         self.received_at = now;
     }
 
+    pub(crate) fn idle_time(&self, now: Instant) -> Duration {
+        now.duration_since(self.received_at)
+    }
+
     pub(crate) fn is_isolated(&self, now: Instant, probe_period: Duration) -> bool {
         now < self.recovered_at || now >= self.received_at + probe_period * SILENT_PERIODS
     }

@@ -3,6 +3,7 @@
 mod control;
 mod demo;
 mod embedded;
+mod isolated;
 mod lead;
 mod operating;
 mod query;

@@ -1,0 +1,31 @@
+//! The warning for commands that reach no peer.
+
+use foca_http::Body;
+use foca_runtime_tokio::{Handle, SeedStatus};
+use http::{HeaderValue, Response};
+
+use crate::control::request::WARNING_HEADER;
+
+/// Probe periods without a datagram after which the agent counts as cut off. Declaring all of its
+/// peers down can take minutes.
+const IDLE_PERIODS: u32 = 5;
+
+/// Adds a warning to `response` if the agent has or had a cluster, but reaches no peer.
+pub(super) fn warn_if_isolated(handle: &Handle, response: &mut Response<Body>, consequence: &str) {
+    if is_isolated(handle)
+        && let Ok(warning) =
+            HeaderValue::try_from(format!("this agent reaches no peer: {consequence}"))
+    {
+        response.headers_mut().append(WARNING_HEADER, warning);
+    }
+}
+
+fn is_isolated(handle: &Handle) -> bool {
+    let view = handle.view();
+    if view.iter().any(|member| !member.is_me) {
+        return handle.idle_time() >= handle.config().probe_period * IDLE_PERIODS;
+    }
+    let seeds = handle.seeds();
+    view.gone().any(|member| !member.is_me)
+        || seeds.iter().any(|(_, status)| *status != SeedStatus::Local)
+}
