@@ -77,9 +77,16 @@ impl Runner {
 
     /// Returns whether the handler's filters match the sender of an event or query.
     pub(crate) fn accepts_from(&self, from: &NodeId) -> bool {
+        if self.handler.filters.is_empty() {
+            return true;
+        }
+
+        // Events are held back for a moment, in which their sender can depart or restart.
         let view = self.handle.view();
-        let sender = view.get(&from.socket_addr());
-        self.handler.filters.is_empty() || sender.is_some_and(|member| self.handler.accepts(member))
+        let current = view.get(&from.socket_addr());
+        let mut known = current.into_iter().chain(view.gone());
+        let sender = known.find(|member| member.id == *from).or(current);
+        sender.is_some_and(|member| self.handler.accepts(member))
     }
 
     /// Saves the local member's name and tags, from which the environment variables of later runs

@@ -233,6 +233,32 @@ fn handlers_receive_events_and_respond_to_queries() {
     assert_eq!(rejected.status.code(), Some(8));
 }
 
+#[test]
+fn filters_match_a_sender_that_has_just_left() {
+    let cluster = TestCluster::new("departed-sender");
+    let out = cluster.directory.join("out");
+    let run = format!("cat >> {out:?}");
+    let handler = serde_json::json!({"on": "user", "where": ["role=ci"], "run": run}).to_string();
+    let (server, socket) = cluster.start("server", &["--plaintext", "send", "--handler", &handler]);
+    let seed = server.addr.to_string();
+    for (name, tag) in [
+        ("a", "role=ci"),
+        ("b", "role=web"),
+        ("c", "zone=a"),
+        ("d", "role=ci"),
+    ] {
+        let (job, job_socket) = cluster.start(name, &["-a", &seed, "--tag", tag]);
+        assert_eq!(cli(&socket, &format!("wait name={name}")).0, 0);
+        assert_eq!(cli(&job_socket, &format!("event deploy {name}")).0, 0);
+        job.signal("TERM");
+        job.wait_for_exit(TIMEOUT);
+    }
+    wait_until(TIMEOUT, "only the matching senders' events run", || {
+        let handled = fs::read_to_string(&out).ok()?;
+        ["a\nd\n", "d\na\n"].contains(&&*handled).then_some(())
+    });
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn orphans_are_reaped_by_pid_1() {
