@@ -121,9 +121,10 @@ async fn respond(runner: &Runner, mut query: Query, deadline: Instant) {
         } else {
             0
         };
-        text.truncate(RESPONSE_BYTES_MAX - TRUNCATION_NOTICE.len() - reserved);
+        let notice = format!("{TRUNCATION_NOTICE}\n(handler exited with {})", output.code);
+        text.truncate(RESPONSE_BYTES_MAX - notice.len() - reserved);
         text.pop_if(|last| *last == b'\n');
-        text.extend(TRUNCATION_NOTICE.as_bytes());
+        text.extend(notice.as_bytes());
         query.fail(1, append_stderr(text, stderr));
     } else if output.outcome == Outcome::Succeeded {
         // This cannot fail, because the length was checked above.

@@ -186,7 +186,7 @@ fn handlers_receive_events_and_respond_to_queries() {
     let handlers = [
         "query=echo not me; exit 3",
         "query:load=echo \"$SERF_QUERY_NAME of $SERF_SELF_NAME: $(cat)\"",
-        "query:long=yes | head -n 2000",
+        "query:long=yes | head -n 2000; exit $(cat)",
         &log,
     ];
     let handlers = handlers.iter().flat_map(|item| ["--handler", *item]);
@@ -200,9 +200,13 @@ fn handlers_receive_events_and_respond_to_queries() {
     let (code, responses, _) = cli_output(&b_socket, "query other db1");
     let failed = "db1: not me\ndb1: failed with exit code 3\n";
     assert_eq!((code, &*responses), (1, failed));
-    let (code, responses, _) = cli_output(&b_socket, "query long db1");
-    assert_eq!(code, 1);
-    assert!(responses.contains("db1: y\ndb1: (response truncated to 1,024 bytes)\n"));
+    for exit in [7, 0] {
+        let (code, responses, _) =
+            cli_output(&b_socket, &format!("query long db1 --payload {exit}"));
+        assert_eq!(code, 1);
+        assert!(responses.contains("db1: y\ndb1: (response truncated to 1,024 bytes)\n"));
+        assert!(responses.contains(&format!("db1: (handler exited with {exit})\n")));
+    }
 
     for event in ["event other", "event deploy v2", "event deploy v3"] {
         assert_eq!(cli(&b_socket, event).0, 0);
