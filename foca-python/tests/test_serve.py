@@ -107,7 +107,7 @@ def test_overload_refuses_only_queries_that_wait_and_warns_once(
     monkeypatch.setattr(_server, "CALLS_MAX", 1)
     # Any call now predicts that the next one with its name will be late.
     monkeypatch.setattr(_overload, "TIME_MARGIN", 1e9)
-    monkeypatch.setattr(_overload, "OVERLOAD_LASTS", 600)
+    refuses = _overload.Overload.refuses
 
     async def handler(query: Query) -> None:
         await asyncio.sleep(float(query.payload))
@@ -121,8 +121,13 @@ def test_overload_refuses_only_queries_that_wait_and_warns_once(
                 return list(map(str, await asyncio.gather(*calls, return_exceptions=True)))
 
             assert await send(*[("a", 0.05, 60)] * 3) == ["b''"] * 3
+
+            # From here on, a backlog of any age is no burst.
+            monkeypatch.setattr(
+                _overload.Overload, "refuses", lambda it, query, age: refuses(it, query, age * 1e9)
+            )
             # On a busy machine a query can time out before it is read.
-            while not node.stats()["serve_refused"]:
+            while not node.stats()["serve_refused"] or "timed out" not in caplog.text:
                 await send(("b", 0.1, 60), ("c", 60, 0.5), ("d", 60, 1), ("a", 0, 60))
 
             refused = node.stats()["serve_refused"]

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 from collections import deque
-from math import inf
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from . import _native
-
-OVERLOAD_LASTS = 5.0
-"""Seconds for which the server counts as overloaded after a late response or a refusal."""
 
 DURATIONS_MAX = 256
 """How many recent calls predict the duration of the next one."""
@@ -26,25 +22,23 @@ class Overload:
     """
 
     def __init__(self) -> None:
-        self._until = -inf
         self._durations: deque[tuple[str, float]] = deque(maxlen=DURATIONS_MAX)
 
-    def on_call(self, now: float, query: _native.Query, seconds: float, *, waited: bool) -> None:
+    def on_call(self, query: _native.Query, seconds: float) -> None:
         """Record a call that has ended after ``seconds``."""
         self._durations.append((query.name, seconds))
-        if waited and seconds >= query.timeout:
-            self._until = now + OVERLOAD_LASTS
 
-    def refuses(self, now: float, query: _native.Query) -> bool:
-        """Return whether a query that waited has too little time left to be worth a thread."""
-        if now >= self._until:
+    def refuses(self, query: _native.Query, backlog_age: float) -> bool:
+        """Return whether a query that waited has too little time left to be worth a thread.
+
+        ``backlog_age`` is the time in seconds for which no thread has been idle.
+        """
+        # A short backlog may be a burst, which ends by itself however slow the recent calls were.
+        if backlog_age <= query.timeout:
             return False
 
         # Only its own name counts, and a tenth may be slower, so that slow calls fail no quick one.
         durations = sorted(
             seconds for name, seconds in self._durations.copy() if name == query.name
         )
-        if not durations or query.timeout >= TIME_MARGIN * durations[len(durations) * 9 // 10]:
-            return False
-        self._until = now + OVERLOAD_LASTS
-        return True
+        return bool(durations) and query.timeout < TIME_MARGIN * durations[len(durations) * 9 // 10]

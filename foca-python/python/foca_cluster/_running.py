@@ -347,8 +347,8 @@ class RunningNode:
         An async function is cancelled at the query's timeout. It runs in the current event loop,
         or with ``blocking`` in a new one for each call.
 
-        In an overload, a query that has waited is refused if it has too little time left, judging
-        by recent calls with its name. Its sender gets ``UnansweredError``.
+        A query is refused if all threads have been busy for longer than it has left, and recent
+        calls with its name suggest that it would be late. Its sender gets ``UnansweredError``.
 
         Raises:
             TypeError: if ``handler`` does not take one argument, or is async under gevent.

@@ -33,9 +33,8 @@ class Server:
         self._refused = 0
         self._native = native
         self._free = threading.Semaphore(CALLS_MAX)
-        self._accepted: queue.SimpleQueue[tuple[_native.Query, bool] | None] = queue.SimpleQueue()
-        """Each query, and whether it waited for a thread."""
-        self._has_backlog = False
+        self._accepted: queue.SimpleQueue[_native.Query | None] = queue.SimpleQueue()
+        self._backlog_since: float | None = None
         self._overload = Overload()
         self._next_warnings: dict[str, float] = {}
 
@@ -57,21 +56,21 @@ class Server:
         try:
             with suppress(_native.EndedError):
                 while self._reserve_thread() and (query := self._next_query(queries)):
-                    self._accepted.put((query, self._has_backlog))
+                    self._accepted.put(query)
         finally:
             self._accepted.put(None)
 
     def _next_query(self, queries: _native.Queries) -> _native.Query | None:
         """Wait for a query that is not refused. Return ``None`` if the node stops first."""
-        while self._has_backlog and (received := wait(queries, 0)):
+        while self._backlog_since is not None and (received := wait(queries, 0)):
             query = received.pop()
-            if not self._overload.refuses(time.monotonic(), query):
+            if not self._overload.refuses(query, time.monotonic() - self._backlog_since):
                 return query
             self._refused += 1
             self._warn("refusing queries such as %r, because all threads are busy", query.name)
             query.fail("the member is overloaded")
 
-        self._has_backlog = False
+        self._backlog_since = None
         return next(iter(wait(queries)), None)
 
     def _reserve_thread(self) -> bool:
@@ -79,7 +78,8 @@ class Server:
         if self._free.acquire(blocking=False):
             return True
         self._saturated += 1
-        self._has_backlog = True
+        if self._backlog_since is None:
+            self._backlog_since = time.monotonic()
 
         while not self._free.acquire(timeout=HUNG_AFTER):
             if self._native.has_ended:
@@ -94,8 +94,7 @@ class Server:
         return True
 
     def _work(self) -> None:
-        while accepted := self._accepted.get():
-            query, waited = accepted
+        while query := self._accepted.get():
             started = time.monotonic()
             try:
                 self._respond(query)
@@ -103,8 +102,7 @@ class Server:
                 self._fail(query, error, is_late=time.monotonic() - started >= query.timeout)
                 forward_exit(error)
 
-            now = time.monotonic()
-            self._overload.on_call(now, query, now - started, waited=waited)
+            self._overload.on_call(query, time.monotonic() - started)
             self._free.release()
         # Pass the end on to the next thread.
         self._accepted.put(None)
