@@ -163,12 +163,12 @@ async fn unnoticed_crash_loses_only_its_tick() -> Result<()> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_side_of_a_partition_runs_the_tick() -> Result<()> {
+async fn only_the_majority_of_a_partition_runs_the_tick() -> Result<()> {
     let mut cluster = Cluster::start(succeed).await?;
     cluster.run_until(-10_000).await;
     let touches_leader = |from: &_, to: &_| *from == addr(0) || *to == addr(0);
     cluster.network.partition(touches_leader);
-    assert_eq!(cluster.runs_until(5_000).await, [(FIRST, 0), (FIRST, 1)]);
+    assert_eq!(cluster.runs_until(5_000).await, [(FIRST, 1)]);
     Ok(())
 }
 

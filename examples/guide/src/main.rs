@@ -80,7 +80,9 @@ async fn lead<J>(node: &Handle, clock: impl Fn() -> u64, period: u64, job: J) ->
 where
     J: Fn(&Handle, u64) -> Result<()> + Clone + Send + 'static,
 {
-    let mut election = node.election(|member| member.tag("role") == "counter");
+    let mut election = node
+        .election(|member| member.tag("role") == "counter")
+        .quorum(2);
     let mut last = clock() / period * period;
     loop {
         // One long sleep would not notice a step of the wall clock.
@@ -401,10 +403,13 @@ mod tests {
     #[tokio::test]
     async fn leader_resets_at_a_multiple_of_the_period() -> Result<()> {
         let node = start("a", "127.0.0.1:0", &[]).await?;
+        let seeds = [node.identity().socket_addr().to_string()];
+        let peer = start("b", "127.0.0.1:0", &seeds).await?;
         let mut events = node.user_events::<NamedEvent>();
         let started = unix_time();
         let event = tokio::select! {
             outcome = lead(&node, unix_time, 2, reset) => panic!("the loop ended: {outcome:?}"),
+            outcome = lead(&peer, unix_time, 2, reset) => panic!("the loop ended: {outcome:?}"),
             event = timeout(TIMEOUT, events.next()) => event?.ok_or("no event")?.value,
         };
         let tick: u64 = String::from_utf8(event.payload)?.parse()?;
