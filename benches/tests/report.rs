@@ -5,7 +5,8 @@ use std::process::Command;
 
 #[test]
 fn measured_table_is_kept_without_valgrind() {
-    let path = std::env::temp_dir().join(format!("foca-benches-{}.md", std::process::id()));
+    let temporary = tempfile::tempdir().expect("a directory");
+    let path = temporary.path().join("report.md");
     let document = "<!-- instructions begin -->\n<!-- instructions end -->\n";
     fs::write(&path, document).expect("a temporary file");
     let mut report = Command::new(env!("CARGO_BIN_EXE_report"));
@@ -14,7 +15,6 @@ fn measured_table_is_kept_without_valgrind() {
         .arg(&path);
     let output = report.env("PATH", "").output().expect("report starts");
     let after = fs::read_to_string(&path).expect("the same file");
-    fs::remove_file(&path).expect("the same file");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
         !output.status.success() && stderr.contains("needs valgrind"),
@@ -28,9 +28,9 @@ fn measured_table_is_kept_without_valgrind() {
 fn valgrind_failure_does_not_stop_other_sections() {
     use std::os::unix::fs::PermissionsExt as _;
 
-    let dir = std::env::temp_dir().join(format!("foca-benches-path-{}", std::process::id()));
+    let dir = tempfile::tempdir().expect("a directory");
+    let dir = dir.path();
     let valgrind = dir.join("valgrind");
-    fs::create_dir(&dir).expect("a temporary directory");
     fs::write(&valgrind, "#!/bin/sh\n[ \"$1\" = --version ]\n").expect("a mock valgrind");
     fs::set_permissions(&valgrind, fs::Permissions::from_mode(0o700)).expect("a mock valgrind");
     let mut report = Command::new(env!("CARGO_BIN_EXE_report"));
@@ -42,8 +42,7 @@ fn valgrind_failure_does_not_stop_other_sections() {
         "--only",
         "memory",
     ]);
-    let output = report.env("PATH", &dir).output().expect("report starts");
-    fs::remove_dir_all(&dir).expect("the same directory");
+    let output = report.env("PATH", dir).output().expect("report starts");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
         !output.status.success() && stderr.contains("valgrind failed with"),

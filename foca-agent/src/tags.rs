@@ -358,7 +358,8 @@ mod tests {
 
     #[test]
     fn command_line_replaces_tags_of_the_file() {
-        let path = std::env::temp_dir().join(format!("foca-agent-tags-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("tags");
         std::fs::write(&path, "zone=a\nrack=7\n").expect("a file");
         let given = [("zone".to_owned(), "b".to_owned())];
         let collected = collect(&given, Some(&path), &mut Vec::new());

@@ -269,7 +269,7 @@ fn step_down_delay(elapsed: Duration, unix_time: Duration) -> Duration {
 mod tests {
     use std::io::{BufReader, Write as _};
     use std::os::unix::net::UnixListener;
-    use std::{env, fs, process, thread};
+    use std::thread;
 
     use super::*;
 
@@ -294,13 +294,14 @@ mod tests {
     }
 
     /// Asks an agent that responds after `latency` and reports `leader`, with a timeout of 0.1 s.
-    async fn ask(test: &str, latency: Duration, leader: &str) -> Result<bool, Failure> {
+    async fn ask(latency: Duration, leader: &str) -> Result<bool, Failure> {
         let info = format!(
             r#"{{"addr":"10.0.0.1:7946","name":"","cluster":"","version":"0.1.9","started":0,
             "members":{{"alive":1,"suspect":0,"down":0,"left":0}},"view":"0","stalled":0,
             "election":{{"name":"cron","quorum":2,{leader}}}}}"#
         );
-        let path = env::temp_dir().join(format!("foca-agent-{test}-{}", process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("agent.sock");
         let listener = UnixListener::bind(&path).expect("a socket");
         thread::spawn(move || {
             for mut client in listener.incoming().flatten() {
@@ -310,15 +311,13 @@ mod tests {
                 write!(client, "HTTP/1.0 200 OK\r\n\r\n{info}").expect("a connected client");
             }
         });
-        let outcome = is_leading(&Agent::new(path.clone()), Duration::from_millis(100)).await;
-        fs::remove_file(&path).expect("the socket file");
-        outcome
+        is_leading(&Agent::new(path), Duration::from_millis(100)).await
     }
 
     #[tokio::test]
     async fn waiting_for_a_leader_times_out() {
         let none = r#""leader":null,"leading":false"#;
-        let failure = ask("no-leader", Duration::ZERO, none).await.unwrap_err();
+        let failure = ask(Duration::ZERO, none).await.unwrap_err();
         assert_eq!(failure.exit_code(), 12);
         assert!(failure.to_string().ends_with("cron needs a quorum of 2"));
     }
@@ -326,7 +325,7 @@ mod tests {
     #[tokio::test]
     async fn leadership_after_the_timeout_does_not_count() {
         let leading = r#""leader":{"addr":"10.0.0.1:7946","name":""},"leading":true"#;
-        let outcome = ask("late-leader", Duration::from_millis(200), leading).await;
+        let outcome = ask(Duration::from_millis(200), leading).await;
         assert_eq!(outcome.unwrap_err().exit_code(), 12);
     }
 }

@@ -177,14 +177,15 @@ fn one_line(text: &[u8]) -> String {
 mod tests {
     use std::io::{BufReader, Write as _};
     use std::os::unix::net::UnixListener;
-    use std::{env, fs, process, thread};
+    use std::thread;
 
     use super::*;
     use crate::cli::client_args::ClientOptions;
 
     #[test]
     fn follow_fails_when_the_agent_closes_the_stream() {
-        let path = env::temp_dir().join(format!("foca-agent-log-{}", process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("agent.sock");
         let listener = UnixListener::bind(&path).expect("a socket");
         let agent = thread::spawn(move || {
             for _ in 0..2 {
@@ -212,7 +213,6 @@ mod tests {
         assert!(read(false).is_ok());
         assert!(matches!(read(true), Err(Failure::NoAgent(_))));
         agent.join().expect("no panic");
-        fs::remove_file(&path).expect("it is ours");
     }
 
     #[test]

@@ -126,7 +126,7 @@ fn wait_for_tags(agent: &Agent, timeout: Duration) {
 mod tests {
     use std::io::{BufRead as _, BufReader, Write as _};
     use std::os::unix::net::UnixListener;
-    use std::{env, fs, process, thread};
+    use std::thread;
 
     use super::*;
     use crate::cli::client_args::ClientOptions;
@@ -136,7 +136,8 @@ mod tests {
 
     #[test]
     fn mistaken_filters_do_not_satisfy_the_wait() {
-        let path = env::temp_dir().join(format!("foca-agent-wait-{}", process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("agent.sock");
         let listener = UnixListener::bind(&path).expect("a socket");
         thread::spawn(move || {
             for mut client in listener.incoming().flatten() {
@@ -156,7 +157,6 @@ mod tests {
             };
             wait(&options).map_err(|failure| failure.exit_code())
         });
-        fs::remove_file(&path).expect("the socket file");
         assert_eq!(results, [Err(1), Err(1), Err(1), Ok(())]);
     }
 }

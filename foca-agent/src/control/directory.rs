@@ -165,10 +165,10 @@ mod tests {
 
     #[test]
     fn private_directory_is_verified() {
-        let parent = env::temp_dir().join(format!("foca-private-{}", std::process::id()));
-        fs::create_dir_all(&parent).expect("a directory");
+        let parent = tempfile::tempdir().expect("a directory");
+        let parent = parent.path();
         let uid = geteuid().as_raw();
-        let directory = Directory::private(&parent, uid);
+        let directory = Directory::private(parent, uid);
         directory.check().expect("it can be created");
         assert!(!directory.path.exists());
         directory.create().expect("it is new");
@@ -177,13 +177,12 @@ mod tests {
         fs::set_permissions(&directory.path, Permissions::from_mode(0o730)).expect("it is ours");
         assert_rejected(&directory, "its mode is 730, but must be 700");
 
-        let foreign = Directory::private(&parent, uid + 1);
+        let foreign = Directory::private(parent, uid + 1);
         foreign.create().expect_err("we own what we create");
         assert_rejected(&foreign, &format!("it belongs to user {uid}"));
 
         fs::remove_dir(&directory.path).expect("it is empty");
         symlink(&foreign.path, &directory.path).expect("a link");
         assert_rejected(&directory, "it is a file or a symbolic link");
-        fs::remove_dir_all(&parent).expect("cleanup");
     }
 }

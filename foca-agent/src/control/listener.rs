@@ -98,7 +98,7 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use std::{env, fs, process};
+    use std::fs;
 
     use foca_http::Listener as _;
     use tokio::task::spawn_blocking;
@@ -108,7 +108,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn removed_socket_is_restored_once_that_is_possible() {
-        let runtime_directory = env::temp_dir().join(format!("foca-restore-{}", process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let runtime_directory = temporary.path().join("run");
         let directory = runtime_directory.join("foca");
         let path = directory.join("agent.sock");
         fs::create_dir_all(&directory).expect("a directory");
@@ -128,12 +129,12 @@ mod tests {
 
         drop(listener);
         assert!(!path.exists());
-        fs::remove_dir_all(&runtime_directory).expect("cleanup");
     }
 
     #[test]
     fn file_is_restored_off_the_thread_that_drives_the_node() {
-        let path = env::temp_dir().join(format!("foca-off-thread-{}", process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("agent.sock");
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .start_paused(true)

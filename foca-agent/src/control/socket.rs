@@ -188,8 +188,8 @@ mod tests {
 
     #[test]
     fn only_stale_sockets_are_replaced() {
-        let directory = std::env::temp_dir().join(format!("foca-socket-{}", std::process::id()));
-        fs::create_dir_all(&directory).expect("a directory");
+        let directory = tempfile::tempdir().expect("a directory");
+        let directory = directory.path();
         let path = directory.join("agent.sock");
         // It never listens, because a child of another test would keep it open until its exec.
         let (family, flags) = (AddressFamily::Unix, SockFlag::empty());
@@ -203,7 +203,7 @@ mod tests {
             .permissions()
             .mode();
         assert_eq!(mode & 0o777, MODE);
-        assert_eq!(fs::read_dir(&directory).expect("a directory").count(), 1);
+        assert_eq!(fs::read_dir(directory).expect("a directory").count(), 1);
         let in_use = Socket::bind(&path)
             .map(|_| ())
             .expect_err("the socket is in use");
@@ -212,13 +212,12 @@ mod tests {
         fs::write(&path, "text").expect("the socket was removed");
         assert!(Socket::bind(&path).is_err());
         assert_eq!(fs::read_to_string(&path).expect("still there"), "text");
-        fs::remove_dir_all(&directory).expect("cleanup");
     }
 
     #[test]
     fn unreachable_paths_are_rejected() {
-        let directory = std::env::temp_dir().join(format!("foca-long-{}", std::process::id()));
-        fs::create_dir_all(&directory).expect("a directory");
+        let directory = tempfile::tempdir().expect("a directory");
+        let directory = directory.path();
         let with_length =
             |bytes: usize| directory.join("s".repeat(bytes - directory.as_os_str().len() - 1));
         let longest = Socket::bind(&with_length(PATH_BYTES_MAX)).expect("it fits");
@@ -228,19 +227,19 @@ mod tests {
             (with_length(PATH_BYTES_MAX + 1), "choose a shorter one"),
             (with_length(PATH_BYTES_MAX - 2).join("s"), "its directory"),
             (directory.join("missing/s"), "No such file"),
-            (directory.clone(), "not a socket"),
+            (directory.to_owned(), "not a socket"),
         ] {
             for outcome in [Socket::check(&path), Socket::bind(&path).map(drop)] {
                 let error = outcome.expect_err(problem).to_string();
                 assert!(error.contains(problem), "{error}");
             }
         }
-        fs::remove_dir_all(&directory).expect("cleanup");
     }
 
     #[test]
     fn successor_keeps_its_file() {
-        let path = std::env::temp_dir().join(format!("foca-successor-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("agent.sock");
         let first = Socket::bind(&path).expect("a socket");
         fs::remove_file(&path).expect("cleanup");
         let second = Socket::bind(&path).expect("a socket");
@@ -252,7 +251,8 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn full_backlog_does_not_block() {
-        let path = std::env::temp_dir().join(format!("foca-backlog-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("agent.sock");
         let stopped = Socket::bind(&path).expect("a socket");
         let backlog = socket::Backlog::new(0).expect("in range");
         socket::listen(&stopped.listener, backlog).expect("a smaller backlog");

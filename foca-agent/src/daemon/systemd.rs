@@ -269,7 +269,8 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[tokio::test(start_paused = true)]
     async fn messages_wait_for_a_full_queue() {
-        let path = env::temp_dir().join(format!("foca-notify-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("notify");
         let systemd = std::os::unix::net::UnixDatagram::bind(&path).expect("a socket");
         systemd.set_nonblocking(true).expect("a mode");
         let receive_all = || {
@@ -296,6 +297,5 @@ mod tests {
             () = drain_later => {}
         }
         assert_eq!(receive_all(), ["READY=1", "STATUS=2 members"]);
-        std::fs::remove_file(&path).expect("cleanup");
     }
 }

@@ -129,8 +129,8 @@ async fn next_change(handler: &Handler, updates: &mut Updates) -> Option<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::net::UdpSocket;
-    use std::{env, fs, process};
 
     use foca_runtime_tokio::Handle;
 
@@ -160,7 +160,8 @@ mod tests {
                 .join_timeout(Duration::ZERO)
                 .retain_departed(Duration::from_secs(60))
         });
-        let out = env::temp_dir().join(format!("foca-agent-list-{}", process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let out = temporary.path().join("out");
         let handler = parse_handler(&format!("members=cat >> {out:?}")).expect("valid");
         let runner = Runner::new(handler, &isolated, None);
         let seed = isolated.identity().socket_addr();
@@ -180,7 +181,6 @@ mod tests {
             () = run(&runner) => panic!("the handler task exited"),
             done = timeout(Duration::from_secs(20), joined) => done.expect("the list arrives"),
         }
-        fs::remove_file(&out).expect("cleanup");
     }
 
     #[tokio::test]

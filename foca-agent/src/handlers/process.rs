@@ -263,9 +263,9 @@ async fn read_tail(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::io::Read as _;
     use std::time::Instant;
-    use std::{fs, process};
 
     use tokio::task::spawn_blocking;
     use tokio::time::{advance, pause, resume};
@@ -323,14 +323,14 @@ mod tests {
 
     #[tokio::test]
     async fn background_job_can_write_after_the_command_has_exited() {
-        let directory = env::temp_dir().join(format!("foca-agent-job-{}", process::id()));
-        fs::create_dir_all(&directory).expect("a directory");
+        let directory = tempfile::tempdir().expect("a directory");
+        let directory = directory.path();
         // More than a pipe holds, so the job blocks unless the output is read.
         let script = "(until test -e go; do sleep 0.01; done
             head -c 200000 /dev/zero && head -c 200000 /dev/zero >&2; echo $? > status) &
             echo started";
         let mut command = Command::new("/bin/sh");
-        command.args(["-c", script]).current_dir(&directory);
+        command.args(["-c", script]).current_dir(directory);
         command.stdout(Stdio::piped());
         let output = run(command, Body::from(String::new()), TEN_SECONDS).await;
         fs::write(directory.join("go"), "").expect("a file");
@@ -346,7 +346,6 @@ mod tests {
             }
         });
         assert_eq!(status.await.expect("the job finishes"), "0\n");
-        fs::remove_dir_all(&directory).expect("cleanup");
     }
 
     /// Runs `script`, waits for its first byte of output, pauses the clock and then awaits `then`.

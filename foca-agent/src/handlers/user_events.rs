@@ -148,8 +148,8 @@ fn payload(mut payload: Vec<u8>) -> Body {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::time::Duration;
-    use std::{env, fs, process};
 
     use tokio::time::sleep;
 
@@ -207,8 +207,8 @@ mod tests {
 
     #[tokio::test]
     async fn at_most_eight_queries_run_concurrently() {
-        let directory = env::temp_dir().join(format!("foca-agent-answers-{}", process::id()));
-        fs::create_dir_all(&directory).expect("a directory");
+        let directory = tempfile::tempdir().expect("a directory");
+        let directory = directory.path();
         let [started, may_end] = ["started", "may-end"].map(|name| directory.join(name));
         let command = format!(
             "query:load=echo >> {started:?}; until test -e {may_end:?}; do sleep 0.05; done"
@@ -248,6 +248,5 @@ mod tests {
             assert_eq!(task.await.expect("no panic"), Ok(Vec::new()));
         }
         assert_eq!(count(), 9);
-        fs::remove_dir_all(&directory).expect("cleanup");
     }
 }

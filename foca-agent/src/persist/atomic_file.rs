@@ -254,61 +254,45 @@ fn unsuitable(problem: &'static str) -> io::Error {
 
 #[cfg(test)]
 mod tests {
+    use tempfile::TempDir;
+
     use super::*;
 
-    /// A temporary directory that is removed on drop.
-    struct Directory(PathBuf);
-
-    impl Directory {
-        fn new(name: &str) -> Self {
-            let path =
-                std::env::temp_dir().join(format!("foca-agent-{name}-{}", std::process::id()));
-            fs::create_dir_all(&path).unwrap();
-            Self(path)
-        }
-
-        fn names(&self) -> Vec<OsString> {
-            let entries = fs::read_dir(&self.0).unwrap();
-            entries.map(|entry| entry.unwrap().file_name()).collect()
-        }
-    }
-
-    impl Drop for Directory {
-        fn drop(&mut self) {
-            let _ = fs::remove_dir_all(&self.0);
-        }
+    fn names(directory: &TempDir) -> Vec<OsString> {
+        let entries = fs::read_dir(directory).unwrap();
+        entries.map(|entry| entry.unwrap().file_name()).collect()
     }
 
     #[test]
     fn replacing_keeps_the_file_of_open_readers() {
-        let directory = Directory::new("replace");
-        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
+        let directory = TempDir::new().unwrap();
+        let file = AtomicFile::new(&directory.path().join("members")).unwrap();
         file.replace("old\n").unwrap();
         let mut reader = File::open(file.path()).unwrap();
         file.replace("new\n").unwrap();
         assert_eq!(io::read_to_string(&mut reader).unwrap(), "old\n");
         assert_eq!(fs::read_to_string(file.path()).unwrap(), "new\n");
-        assert_eq!(directory.names(), ["members"]);
+        assert_eq!(names(&directory), ["members"]);
     }
 
     #[test]
     fn only_regular_files_are_replaced() {
-        let directory = Directory::new("irregular");
-        assert!(AtomicFile::new(&directory.0).is_err());
+        let directory = TempDir::new().unwrap();
+        assert!(AtomicFile::new(directory.path()).is_err());
         assert!(AtomicFile::new(Path::new("")).is_err());
         assert!(AtomicFile::new(Path::new("/")).is_err());
         #[cfg(unix)]
         assert!(AtomicFile::new(Path::new("/dev/null")).is_err());
-        let missing = AtomicFile::new(&directory.0.join("missing/members")).unwrap();
+        let missing = AtomicFile::new(&directory.path().join("missing/members")).unwrap();
         assert_eq!(missing.replace("").unwrap_err().kind(), ErrorKind::NotFound);
     }
 
     #[cfg(unix)]
     #[test]
     fn symbolic_link_is_kept() {
-        let directory = Directory::new("link");
-        let target = directory.0.join("target");
-        let link = directory.0.join("link");
+        let directory = TempDir::new().unwrap();
+        let target = directory.path().join("target");
+        let link = directory.path().join("link");
         fs::write(&target, "old\n").unwrap();
         std::os::unix::fs::symlink(&target, &link).unwrap();
         AtomicFile::new(&link).unwrap().replace("new\n").unwrap();
@@ -319,16 +303,16 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn dangling_link_is_kept() {
-        let directory = Directory::new("dangling");
-        let first = directory.0.join("first");
-        let second = directory.0.join("second");
+        let directory = TempDir::new().unwrap();
+        let first = directory.path().join("first");
+        let second = directory.path().join("second");
         std::os::unix::fs::symlink("second", &first).unwrap();
-        std::os::unix::fs::symlink(directory.0.join("target"), &second).unwrap();
+        std::os::unix::fs::symlink(directory.path().join("target"), &second).unwrap();
         AtomicFile::new(&first).unwrap().replace("new\n").unwrap();
         for link in [first, second] {
             assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
         }
-        let target = fs::read_to_string(directory.0.join("target"));
+        let target = fs::read_to_string(directory.path().join("target"));
         assert_eq!(target.unwrap(), "new\n");
     }
 
@@ -336,8 +320,8 @@ mod tests {
     #[test]
     fn file_mode_is_kept() {
         use std::os::unix::fs::PermissionsExt as _;
-        let directory = Directory::new("mode");
-        let path = directory.0.join("members");
+        let directory = TempDir::new().unwrap();
+        let path = directory.path().join("members");
         let mode = || fs::metadata(&path).unwrap().permissions().mode() & 0o777;
         let file = AtomicFile::new(&path).unwrap();
         file.replace("old\n").unwrap();
@@ -352,8 +336,8 @@ mod tests {
     #[test]
     fn file_owner_is_kept() {
         use std::os::unix::fs::{MetadataExt as _, chown};
-        let directory = Directory::new("owner");
-        let path = directory.0.join("members");
+        let directory = TempDir::new().unwrap();
+        let path = directory.path().join("members");
         fs::write(&path, "old\n").unwrap();
         let owner = || {
             fs::metadata(&path)
@@ -372,27 +356,27 @@ mod tests {
 
     #[test]
     fn only_leftover_temporary_files_are_removed() {
-        let directory = Directory::new("leftovers");
-        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
+        let directory = TempDir::new().unwrap();
+        let file = AtomicFile::new(&directory.path().join("members")).unwrap();
         let others = [
             ".members.0123456789abcdeg.tmp",
             ".members.tmp",
             "x.members.0123456789abcdef.tmp",
         ];
         for name in others.into_iter().chain([".members.0123456789abcdef.tmp"]) {
-            fs::write(directory.0.join(name), "").unwrap();
+            fs::write(directory.path().join(name), "").unwrap();
         }
         fs::write(file.temporary(), "half a li").unwrap();
         file.remove_leftovers();
-        let mut names = directory.names();
+        let mut names = names(&directory);
         names.sort();
         assert_eq!(names, others);
     }
 
     #[test]
     fn shortened_or_removed_file_is_detected() {
-        let directory = Directory::new("intact");
-        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
+        let directory = TempDir::new().unwrap();
+        let file = AtomicFile::new(&directory.path().join("members")).unwrap();
         assert!(!file.is_intact("list\n"));
         file.replace("list\n").unwrap();
         assert!(file.is_intact("list\n"));
@@ -402,10 +386,10 @@ mod tests {
 
     #[test]
     fn temporary_file_names_are_unpredictable() {
-        let directory = Directory::new("taken");
+        let directory = TempDir::new().unwrap();
         let name = format!(".members.{}.tmp", std::process::id());
-        fs::create_dir(directory.0.join(name)).unwrap();
-        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
+        fs::create_dir(directory.path().join(name)).unwrap();
+        let file = AtomicFile::new(&directory.path().join("members")).unwrap();
         file.replace("whole\n").unwrap();
         assert_eq!(fs::read_to_string(file.path()).unwrap(), "whole\n");
         assert_ne!(file.temporary(), file.temporary());
@@ -421,8 +405,8 @@ mod tests {
                 Ok(())
             }
         }
-        let directory = Directory::new("durable");
-        let mut file = AtomicFile::new(&directory.0.join("state"))
+        let directory = TempDir::new().unwrap();
+        let mut file = AtomicFile::new(&directory.path().join("state"))
             .unwrap()
             .durable();
         assert!(file.sync.is_some());
@@ -431,7 +415,7 @@ mod tests {
         file.sync = Some(|file| fail_if(file.metadata()?.is_file()));
         assert!(file.replace("new").is_err());
         assert_eq!(fs::read_to_string(file.path()).unwrap(), "old");
-        assert_eq!(directory.names(), ["state"]);
+        assert_eq!(names(&directory), ["state"]);
         assert!(file.overwrite("old").is_err());
 
         file.sync = Some(|file| fail_if(file.metadata()?.is_dir()));

@@ -252,7 +252,6 @@ fn canonical_path(path: &Path) -> PathBuf {
 
 #[cfg(all(test, unix))]
 mod tests {
-    use std::{env, process};
 
     use clap::Parser as _;
     use tokio::time::{Instant, sleep};
@@ -274,7 +273,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn state_is_written_every_ten_seconds_at_most() {
-        let path = env::temp_dir().join(format!("foca-agent-state-{}", process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("state");
         let line = ["foca-agent", "run", "127.0.0.1:0", "--state"].map(Into::into);
         let line = line.into_iter().chain([path.clone().into_os_string()]);
         let Action::Run(options) = Arguments::try_parse_from(line).expect("valid").action else {
@@ -301,6 +301,5 @@ mod tests {
             }
         }
         assert_eq!(seconds, [0, 10, 20]);
-        fs::remove_file(&path).expect("cleanup");
     }
 }

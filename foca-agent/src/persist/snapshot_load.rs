@@ -233,7 +233,8 @@ mod tests {
 
     #[test]
     fn salvaged_tags_survive_a_failed_start() {
-        let path = std::env::temp_dir().join(format!("foca-salvage-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("state");
         let damaged = r#"{"members":["?"],"down":[],"tags":{"drain":"x"}}"#;
         fs::write(&path, damaged).unwrap();
         for _ in 0..2 {
@@ -242,14 +243,13 @@ mod tests {
         }
         let backup = path.with_extension("damaged");
         assert_eq!(fs::read_to_string(&backup).unwrap(), damaged);
-        fs::remove_file(backup).unwrap();
-        fs::remove_file(path).unwrap();
     }
 
     #[cfg(unix)]
     #[test]
     fn unreadable_or_oversized_file_is_left_alone() {
-        let path = std::env::temp_dir().join(format!("foca-unusable-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("state");
         let error = || {
             let failure = load(Some(&path), &Owner::default(), OnDamage::SetAside).unwrap_err();
             fs::remove_file(&path).expect("it was not renamed");

@@ -428,7 +428,8 @@ mod tests {
 
     #[tokio::test]
     async fn unchanged_contents_are_not_written_again() {
-        let path = std::env::temp_dir().join(format!("foca-unchanged-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("state");
         let file = AtomicFile::new(&path).unwrap();
         let mut writer = Writer::new(Kind::State, file, Duration::ZERO, || "same".to_owned());
         assert_eq!(writer.write().await, 4);
@@ -440,6 +441,5 @@ mod tests {
             "nothing counts against the rate limit"
         );
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "mark");
-        std::fs::remove_file(&path).unwrap();
     }
 }

@@ -1,6 +1,6 @@
 //! Seeded property tests of the secret file parser.
 
-use std::{env, fs, process};
+use std::fs;
 
 use foca_codec::ClusterTag;
 
@@ -34,7 +34,8 @@ fn key_ids(secret: &Secret) -> Vec<crate::crypto::KeyId> {
 
 #[test]
 fn keys_survive_line_endings_encodings_and_whitespace() {
-    let path = env::temp_dir().join(format!("foca-secret-variants-{}", process::id()));
+    let temporary = tempfile::tempdir().expect("a directory");
+    let path = temporary.path().join("secret");
     let blanks = ["", " ", "\t", "\u{a0}", "\u{feff}"];
     let cases: [fn(&str) -> String; 2] = [str::to_lowercase, str::to_uppercase];
     let mut rng = Rng(0x5EC2_E700_0000_0001);
@@ -63,7 +64,6 @@ fn keys_survive_line_endings_encodings_and_whitespace() {
         let prepared = secret.prepare(ClusterTag::DEFAULT).expect(&text);
         assert_eq!(key_ids(&prepared), expected, "{text:?}");
     }
-    fs::remove_file(&path).expect("the file");
 }
 
 #[test]

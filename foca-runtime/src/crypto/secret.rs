@@ -393,7 +393,8 @@ mod tests {
 
     #[test]
     fn files_are_read_within_a_bound() {
-        let path = std::env::temp_dir().join(format!("foca-secret-{}", std::process::id()));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let path = temporary.path().join("foca-secret-file");
         let read = |bytes: &[u8]| {
             fs::write(&path, bytes).expect("a file");
             Secret::read(&path)

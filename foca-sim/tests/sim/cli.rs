@@ -176,7 +176,8 @@ fn plan_simulates_the_requested_cluster() {
 
 #[test]
 fn scenario_file_errors_name_the_location() {
-    let file = std::env::temp_dir().join(format!("foca-sim-{}.toml", std::process::id()));
+    let temporary = tempfile::tempdir().expect("a directory");
+    let file = temporary.path().join("scenario.toml");
     std::fs::write(&file, "nodes = 5\n[[faults]]\nkind = 'explode'\n").unwrap();
     let path = file.to_str().unwrap();
     assert_rejected(&["run", path], "line 3");
@@ -229,28 +230,21 @@ fn scenario_file_errors_name_the_location() {
         std::fs::write(&file, format!("nodes = 5\n[[faults]]\n{fault}\n")).unwrap();
         assert_rejected(&["run", path], expected);
     }
-    std::fs::remove_file(&file).unwrap();
 }
 
 /// A temporary scenario file, removed on drop.
-struct ScenarioFile(std::path::PathBuf);
+struct ScenarioFile(tempfile::TempPath);
 
 impl ScenarioFile {
     fn new(name: &str, bytes: &[u8]) -> Self {
-        let name = format!("foca-sim-{}-{name}.toml", std::process::id());
-        let path = std::env::temp_dir().join(name);
+        let file = tempfile::NamedTempFile::with_suffix(format!("-{name}.toml"));
+        let path = file.expect("a temporary file").into_temp_path();
         std::fs::write(&path, bytes).expect("a temporary file");
         Self(path)
     }
 
     fn path(&self) -> &str {
         self.0.to_str().expect("a path in UTF-8")
-    }
-}
-
-impl Drop for ScenarioFile {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_file(&self.0);
     }
 }
 

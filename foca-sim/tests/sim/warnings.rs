@@ -20,13 +20,11 @@ fn stderr(arguments: &[&str], changes: &[&str]) -> String {
 /// Asserts that a file with six members and 30 s causes one warning, and none after `remedy`.
 #[track_caller]
 fn assert_warns(text: &str, expected: &str, remedy: &str) {
-    let line = std::panic::Location::caller().line();
-    let name = format!("foca-sim-{}-warning-{line}.toml", std::process::id());
-    let path = std::env::temp_dir().join(name);
+    let temporary = tempfile::tempdir().expect("a directory");
+    let path = temporary.path().join("scenario.toml");
     std::fs::write(&path, format!("nodes = 6\nduration = '30s'\n{text}")).expect("a file");
     let run = ["run", path.to_str().expect("a path in UTF-8")];
     let (before, after) = (stderr(&run, &[]), stderr(&run, &[remedy]));
-    std::fs::remove_file(&path).expect("the file exists");
     assert!(before.contains(expected), "{before:?}");
     assert_eq!((before.lines().count(), &*after), (1, ""), "{before}");
 }

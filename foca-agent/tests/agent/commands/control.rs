@@ -117,7 +117,7 @@ fn check_tag_overrides(a: &Agent, a_socket: &Path, b_socket: &Path) {
 #[test]
 fn log_reads_the_history_despite_a_blocked_pager() {
     let cluster = TestCluster::new("pager");
-    let path = cluster.sockets.join("agent.sock");
+    let path = cluster.sockets.path().join("agent.sock");
     let listener = UnixListener::bind(&path).expect("a socket");
     let mut log = command(&["log"]);
     log.env("FOCA_AGENT", &path).stdout(Stdio::piped());
@@ -147,9 +147,12 @@ fn agents_on_the_same_port_get_separate_sockets() {
     let mut run = command(&["run", &format!("127.0.0.2:{}", a.addr.port())]);
     run.args(["--cluster", "port", "--name", "db1"]);
     run.args(["-a", &a.addr.to_string()]);
-    run.env("RUNTIME_DIRECTORY", &cluster.sockets);
+    run.env("RUNTIME_DIRECTORY", cluster.sockets.path());
     let b = Agent::spawn(run, cluster.directory.join("b"));
-    let b_socket = cluster.sockets.join(format!("agent-{}.sock", b.addr));
+    let b_socket = cluster
+        .sockets
+        .path()
+        .join(format!("agent-{}.sock", b.addr));
     for (agent, socket) in [(&a, &a_socket), (&b, &b_socket)] {
         let (code, info) = cli(socket, "info");
         assert_eq!(code, 0, "{info}");

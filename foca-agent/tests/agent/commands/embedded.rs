@@ -39,6 +39,7 @@ struct Application {
     runtime: Runtime,
     node: Handle,
     directory: PathBuf,
+    _parent: tempfile::TempDir,
 }
 
 impl Application {
@@ -48,11 +49,12 @@ impl Application {
         let joining = join(addrs, |config| config.cluster(cluster).name("app1"));
         let (node, _) = runtime.block_on(joining).expect("a node");
         // Socket paths must be short.
-        let name = format!("foca-app-{cluster}-{}", std::process::id());
+        let parent = tempfile::tempdir().expect("a directory");
         Self {
             runtime,
             node,
-            directory: std::env::temp_dir().join(name),
+            directory: parent.path().join("app"),
+            _parent: parent,
         }
     }
 
@@ -73,12 +75,6 @@ impl Application {
         self.runtime
             .spawn(async move { serve_cli(&node, &directory).await });
         assert_eq!(cli(&self.socket(), "wait"), (0, String::new()));
-    }
-}
-
-impl Drop for Application {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 

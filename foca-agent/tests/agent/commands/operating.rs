@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::UdpSocket;
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
-use std::{env, fs, process, thread};
+use std::{fs, thread};
 
 use serde_json::Value;
 
@@ -120,7 +120,8 @@ fn keys_warns_about_a_member_that_left() {
 
 #[test]
 fn leave_fails_if_the_agent_keeps_running() {
-    let socket = env::temp_dir().join(format!("foca-leave-{}", process::id()));
+    let temporary = tempfile::tempdir().expect("a directory");
+    let socket = temporary.path().join("agent.sock");
     let listener = UnixListener::bind(&socket).expect("a socket");
     let (code, error) = thread::scope(|scope| {
         // Responds like an agent, and then hangs.
@@ -133,7 +134,6 @@ fn leave_fails_if_the_agent_keeps_running() {
         });
         cli(&socket, "leave")
     });
-    fs::remove_file(&socket).expect("the socket file");
     assert!(code == 1 && error.contains("still runs"), "{error}");
 }
 

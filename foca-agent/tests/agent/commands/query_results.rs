@@ -192,7 +192,8 @@ fn panicking_handler_is_not_reported_as_missing() {
 
 #[test]
 fn command_without_a_response_may_have_taken_effect() {
-    let socket = std::env::temp_dir().join(format!("foca-mute-{}.sock", std::process::id()));
+    let temporary = tempfile::tempdir().expect("a directory");
+    let socket = temporary.path().join("agent.sock");
     let listener = UnixListener::bind(&socket).expect("a socket");
     // Reads a request up to the end of its JSON body, and closes the connection.
     thread::spawn(move || {

@@ -5,8 +5,8 @@ use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::mpsc;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{env, fs, process, thread};
 
 use serde_json::json;
 
@@ -14,17 +14,24 @@ use crate::support::client::{TestCluster, cli};
 use crate::support::harness::{KillOnDrop, Lines, TIMEOUT, command, wait_until};
 
 /// A short path for a control socket, which is removed on drop.
-struct Socket(PathBuf);
+struct Socket {
+    path: PathBuf,
+    _directory: tempfile::TempDir,
+}
 
 impl Socket {
-    fn new(test: &str) -> Self {
-        Self(env::temp_dir().join(format!("foca-{test}-{}", process::id())))
+    fn new() -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        Self {
+            path: directory.path().join("agent.sock"),
+            _directory: directory,
+        }
     }
 
     /// Serves `requests` member lists, and then closes the socket. Each lists `db1`, and the first
     /// `pending` also have a pending member. Returns a channel with a message per request.
     fn serve(&self, requests: usize, pending: usize) -> mpsc::Receiver<()> {
-        let listener = UnixListener::bind(&self.0).expect("a socket");
+        let listener = UnixListener::bind(&self.path).expect("a socket");
         let (sender, served) = mpsc::channel();
         thread::spawn(move || {
             for (index, mut client) in listener.incoming().flatten().take(requests).enumerate() {
@@ -46,20 +53,14 @@ impl Socket {
     }
 }
 
-impl Drop for Socket {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0);
-    }
-}
-
 #[test]
 fn pending_members_delay_success_by_up_to_a_second() {
     // Returns the duration of a successful command, and the number of its requests.
     let wait = |line, pending| {
-        let socket = Socket::new("wait-pending");
+        let socket = Socket::new();
         let served = socket.serve(usize::MAX, pending);
         let start = Instant::now();
-        assert_eq!(cli(&socket.0, line), (0, String::new()), "{line}");
+        assert_eq!(cli(&socket.path, line), (0, String::new()), "{line}");
         (start.elapsed(), served.try_iter().count())
     };
     for line in ["wait 2", "wait 1 role=db --timeout 20s"] {
@@ -73,7 +74,7 @@ fn pending_members_delay_success_by_up_to_a_second() {
 
 /// Starts `wait 1 web1 --timeout 2m`, and once it warns of the missing agent, an agent of that name.
 fn outlasts_missing_agent(test: &'static str, socket: &Socket) {
-    let path = socket.0.to_str().expect("UTF-8");
+    let path = socket.path.to_str().expect("UTF-8");
     let mut wait = command(&["wait", "1", "web1", "--timeout", "2m", "--agent", path]);
     let mut wait = KillOnDrop(wait.stderr(Stdio::piped()).spawn().expect("it starts"));
     let log = Lines::new(wait.0.stderr.take().expect("piped"));
@@ -89,12 +90,12 @@ fn outlasts_missing_agent(test: &'static str, socket: &Socket) {
 
 #[test]
 fn timeout_covers_an_agent_that_starts_late() {
-    outlasts_missing_agent("wait-late", &Socket::new("wait-late-socket"));
+    outlasts_missing_agent("wait-late", &Socket::new());
 }
 
 #[test]
 fn timeout_covers_a_restart_of_the_agent() {
-    let socket = Socket::new("wait-restart-socket");
+    let socket = Socket::new();
     socket.serve(1, 0);
     outlasts_missing_agent("wait-restart", &socket);
 }
@@ -102,8 +103,8 @@ fn timeout_covers_a_restart_of_the_agent() {
 #[test]
 fn lost_agent_is_an_error_at_the_timeout_or_at_once_without_one() {
     for (line, expected) in [("wait 2", 10), ("wait 2 --timeout 1s", 12)] {
-        let socket = Socket::new("wait-lost");
+        let socket = Socket::new();
         socket.serve(1, 0);
-        assert_eq!(cli(&socket.0, line).0, expected, "{line}");
+        assert_eq!(cli(&socket.path, line).0, expected, "{line}");
     }
 }

@@ -5,7 +5,6 @@
 #![cfg(target_os = "linux")]
 
 use std::fs;
-use std::path::Path;
 
 use crate::support::client::TestCluster;
 use crate::support::harness::{Agent, TIMEOUT, command, run_to_completion, wait_until};
@@ -38,7 +37,7 @@ impl Reader {
         for block in text.split("```").skip(1).step_by(2) {
             match block.split_once('\n').expect("a language") {
                 ("toml", file) => {
-                    fs::write(self.cluster.sockets.join("web.toml"), file).expect("a file");
+                    fs::write(self.cluster.sockets.path().join("web.toml"), file).expect("a file");
                 }
                 ("sh", lines) => lines.lines().for_each(|line| self.enter(line, "")),
                 ("console", session) => {
@@ -64,7 +63,7 @@ impl Reader {
 
         let arguments = line.strip_prefix("foca-agent ").expect(line);
         let arguments: Vec<_> = arguments.split_whitespace().collect();
-        let directory: &Path = &self.cluster.sockets;
+        let directory = self.cluster.sockets.path();
         let typed = || {
             let mut typed = command(&arguments);
             typed.current_dir(directory).env("FOCA_AGENT", &self.socket);

@@ -1,6 +1,7 @@
 //! The `sd_notify` protocol and the systemd unit file.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::io::ErrorKind;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::MetadataExt as _;
@@ -8,7 +9,6 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
-use std::{env, fs};
 
 use crate::support::harness::{
     Agent, KillOnDrop, TIMEOUT, command, directory, has_tool, launcher, run_to_completion,
@@ -296,8 +296,8 @@ fn missing_route_is_shown_and_does_not_hold_up_the_boot() {
 #[test]
 fn unit_reloads_its_own_agent_with_any_control_setting() {
     let directory = directory("unit-reload");
-    let runtime = env::temp_dir().join(format!("foca-unit-reload-{}", std::process::id()));
-    fs::create_dir_all(&runtime).expect("a directory");
+    let runtime = tempfile::tempdir().expect("a directory");
+    let runtime = runtime.path();
     let config = directory.join("agent.toml");
     let write = |text: &str| fs::write(&config, format!("bind = '127.0.0.1:0'\n{text}"));
     let container = "control = 'container'";
@@ -305,7 +305,7 @@ fn unit_reloads_its_own_agent_with_any_control_setting() {
     let agents = controls.map(|control| {
         write(control).expect("a file");
         let mut run = command(&["run", "--config", config.to_str().expect("UTF-8")]);
-        run.env("RUNTIME_DIRECTORY", &runtime).current_dir(&runtime);
+        run.env("RUNTIME_DIRECTORY", runtime).current_dir(runtime);
         // Only systemd sets this. Containers that share the directory must not link their PID 1.
         if control == container {
             run.env_remove("INVOCATION_ID")
@@ -321,7 +321,7 @@ fn unit_reloads_its_own_agent_with_any_control_setting() {
         reload.args(words.map(|word| word.replace("$MAINPID", &pid)));
         // `FOCA_AGENT` keeps a command that ignores the process ID away from other agents.
         reload
-            .env("RUNTIME_DIRECTORY", &runtime)
+            .env("RUNTIME_DIRECTORY", runtime)
             .env("FOCA_AGENT", runtime.join("missing"));
         run_to_completion(TIMEOUT, reload)
     };
@@ -341,7 +341,7 @@ fn unit_reloads_its_own_agent_with_any_control_setting() {
         agent.signal("TERM");
         agent.wait_for_exit(TIMEOUT);
     }
-    fs::remove_dir(&runtime).expect("the agents leave no file behind");
+    fs::remove_dir(runtime).expect("the agents leave no file behind");
 }
 
 /// Adds a system call to `calls`, or all those of a group such as `@system-service`.

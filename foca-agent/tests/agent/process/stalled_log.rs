@@ -1,10 +1,10 @@
 //! An agent whose stderr accepts nothing.
 
+use std::fs;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
-use std::process::{self, Command};
-use std::{env, fs};
+use std::process::Command;
 
 use crate::support::client::cli_output;
 use crate::support::harness::{
@@ -82,7 +82,8 @@ fn no_line_is_lost_if_stderr_is_non_blocking() {
 
 #[test]
 fn failed_writes_are_counted() {
-    let socket = env::temp_dir().join(format!("foca-closed-log-{}", process::id()));
+    let temporary = tempfile::tempdir().expect("a directory");
+    let socket = temporary.path().join("agent.sock");
     let mut run = command(&["run", "127.0.0.1:0", "--control"]);
     run.arg(&socket);
     let (_child, reader) = spawn_stalled(run);
@@ -98,5 +99,4 @@ fn failed_writes_are_counted() {
         let (_, count) = metrics.split_once("\nfoca_log_lines_dropped_total ")?;
         (!count.starts_with('0')).then_some(())
     });
-    fs::remove_file(&socket).expect("the socket file");
 }

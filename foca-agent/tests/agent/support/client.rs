@@ -1,6 +1,5 @@
 //! Client commands, and agents with control sockets for them.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
@@ -32,17 +31,15 @@ pub(crate) fn cli(agent: &Path, line: &str) -> (i32, String) {
 /// socket paths must be short.
 pub(crate) struct TestCluster {
     cluster: &'static str,
-    pub(crate) sockets: PathBuf,
+    pub(crate) sockets: tempfile::TempDir,
     pub(crate) directory: PathBuf,
 }
 
 impl TestCluster {
     pub(crate) fn new(cluster: &'static str) -> Self {
-        let sockets = std::env::temp_dir().join(format!("foca-{cluster}-{}", std::process::id()));
-        fs::create_dir_all(&sockets).expect("a directory");
         Self {
             cluster,
-            sockets,
+            sockets: tempfile::tempdir().expect("a directory"),
             directory: directory(cluster),
         }
     }
@@ -55,15 +52,9 @@ impl TestCluster {
     pub(crate) fn start_at(&self, name: &str, addr: &str, extra_args: &[&str]) -> (Agent, PathBuf) {
         let mut run = command(&["run", addr, "--name", name]);
         run.args(["--cluster", self.cluster]).args(extra_args);
-        run.env("RUNTIME_DIRECTORY", &self.sockets);
+        run.env("RUNTIME_DIRECTORY", self.sockets.path());
         let agent = Agent::spawn(run, self.directory.join(name));
         let socket = format!("agent-{}.sock", agent.addr.port());
-        (agent, self.sockets.join(socket))
-    }
-}
-
-impl Drop for TestCluster {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.sockets);
+        (agent, self.sockets.path().join(socket))
     }
 }
