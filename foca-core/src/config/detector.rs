@@ -114,8 +114,9 @@ pub struct Detector {
     /// Treats a peer's report that a member is down as a mere suspicion, until this node has listed
     /// that member as suspect for a third of a probe period.
     ///
-    /// When a partition heals, each side gossips that the other side is down. The delay gives the
-    /// accused members time to refute. Ignored on `Wire::Foca2` and under `Rules::Foca2`.
+    /// When a partition heals, each side gossips that the other side is down. This node pings the
+    /// accused members, within `replies_max`, and the delay gives them time to refute.
+    /// Ignored on `Wire::Foca2` and under `Rules::Foca2`.
     pub doubts_early_verdicts: bool,
     /// Starts the probe timeout when the `Ping` is sent instead of when it is queued. A probe that
     /// sent no datagram raises no suspicion.

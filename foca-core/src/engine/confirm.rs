@@ -77,8 +77,7 @@ impl<T: Types> Machine<T> {
             return false;
         };
 
-        let deadline = self.down_deadline(check, slot, confirmation);
-        if deadline.is_some_and(|at| at <= now) {
+        if self.is_down_due(now, check, slot, confirmation) {
             #[cfg(not(foca_small))]
             self.members.end_suspicion_by(slot, now);
             return false;

@@ -30,28 +30,32 @@ impl<T: Types> Machine<T> {
         pause.saturating_mul(backoff).max(Duration::from_micros(1))
     }
 
-    /// Returns when to declare the target down on the present evidence, once a quorum of relays has
-    /// agreed.
+    /// Returns whether the target's time to refute is over.
     #[cfg_attr(foca_small, expect(unused_variables))]
-    pub(crate) fn down_deadline(
-        &self,
+    pub(crate) fn is_down_due(
+        &mut self,
+        now: Instant,
         check: Check,
         slot: Slot,
         confirmation: &Confirmation<T::I>,
-    ) -> Option<Instant> {
-        let earliest = confirmation.down_at?;
+    ) -> bool {
+        if confirmation.down_at.is_none_or(|at| now < at) {
+            return false;
+        }
+
         // If other members are silent too, the relays that agreed may merely be on our side of a
         // network outage.
         #[cfg(not(foca_small))]
-        if self.members.unsteady.contains(slot)
-            || self.members.suspicions.len() > 1
-            || confirmation
-                .silent_relays(check)
-                .any(|relay| self.members.find_active(relay).is_some())
-        {
-            return Some(earliest.max(self.extension_limit(confirmation)));
+        if now < self.extension_limit(confirmation) {
+            // This must last, or the first suspect to return would get the last one declared down.
+            if self.members.suspicions.len() > 1 {
+                self.members.unsteady.insert(slot);
+            }
+            let is_active = |relay| self.members.find_active(relay).is_some();
+            return !self.members.unsteady.contains(slot)
+                && !confirmation.silent_relays(check).any(is_active);
         }
-        Some(earliest)
+        true
     }
 }
 

@@ -633,13 +633,22 @@ fn silent_relays_postpone_the_down_even_if_timers_are_late() {
 
 /// Rule: CHK-12
 #[test]
-fn another_suspect_postpones_the_down() {
-    let mut scenario = Scenario::new(&config(), 13, RelayReply::Nack);
-    scenario.fail_probe();
-    let suspect = [member(3, 0, State::Suspect)];
-    let result = scenario.fixture.deliver_with(2, Message::Gossip, &suspect);
-    assert_eq!(result, Ok(()));
-    assert_down_after(&mut scenario, millis(13_500));
+fn another_suspect_postpones_the_down_unless_it_refutes_before_that_is_due() {
+    for (refutes_at, down_at) in [(4_000, 5_000), (6_000, 13_500)] {
+        let mut scenario = Scenario::new(&config(), 13, RelayReply::Nack);
+        scenario.fail_probe();
+        let fixture = &mut scenario.fixture;
+        fixture
+            .node
+            .merge(fixture.now, [member(3, 0, State::Suspect)]);
+
+        scenario.advance(millis(refutes_at));
+        let fixture = &mut scenario.fixture;
+        fixture
+            .node
+            .merge(fixture.now, [member(3, 1, State::Alive)]);
+        assert_down_after(&mut scenario, millis(down_at - refutes_at));
+    }
 }
 
 /// Rule: CHK-12
