@@ -268,3 +268,25 @@ fn cluster_name_that_looks_like_another_is_logged() {
         assert!(!warns(name), "{name:?}");
     }
 }
+
+/// Rule: PROBE-18
+#[test]
+fn direct_responses_count_although_round_trips_are_not_taken() {
+    for (blocked_seconds, warnings) in [(8, 0), (16, 2)] {
+        let log = Log::begin();
+        let mut nodes = [0, 1, 2].map(|n| node(n, &[0]));
+        for tenths in 0..3_000 {
+            let now = Instant::from_micros(tenths * 100_000);
+            let is_blocked = tenths > 300 && tenths / 10 % 16 < blocked_seconds;
+            for from in [0, 1, 2].repeat(4) {
+                for (to, datagram) in serve(&mut nodes[from], now) {
+                    let to = usize::from(to.port() - addr(0).port());
+                    if !is_blocked || (from, to) != (1, 2) {
+                        assert_eq!(nodes[to].handle_datagram(now, &datagram), Ok(()));
+                    }
+                }
+            }
+        }
+        assert_eq!(log.text().matches("only through relays").count(), warnings);
+    }
+}

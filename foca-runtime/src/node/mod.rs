@@ -46,6 +46,8 @@ pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     joining: Join<I, C, B>,
     pub(crate) leaving: Leave<Endpoint<I>>,
     diagnostics: Diagnostics<I>,
+    /// The round trip that the most recent datagram completed, until the transport takes it.
+    round_trip: Option<(I::Addr, RoundTrip)>,
     rollback: RollbackDetector,
     encryption: Encryption,
     /// The latest known time.
@@ -103,6 +105,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             joining,
             leaving: Leave::new(),
             diagnostics: Diagnostics::new(now),
+            round_trip: None,
             rollback: RollbackDetector::new(now, wall_clock),
             encryption,
             now,
@@ -176,6 +179,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             Some(_) | None => self.foca.handle_datagram(now, datagram),
         };
         let evidence = self.foca.take_evidence();
+        self.round_trip = self.foca.take_round_trip();
+        if let Some((peer, RoundTrip::Completed)) = &self.round_trip {
+            self.diagnostics.probe_failures.on_direct_response(peer);
+        }
+
         match result {
             Ok(()) => {
                 self.diagnostics
@@ -357,10 +365,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// each datagram that is sent or received.
     #[must_use]
     pub fn take_round_trip(&mut self) -> Option<(Endpoint<I>, RoundTrip)> {
-        let (peer, step) = self.foca.take_round_trip()?;
-        if step == RoundTrip::Completed {
-            self.diagnostics.probe_failures.on_direct_response(&peer);
-        }
+        let received = self.round_trip.take();
+        let (peer, step) = self.foca.take_round_trip().or(received)?;
         Some((peer.to_endpoint(), step))
     }
 
