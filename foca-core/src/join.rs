@@ -87,7 +87,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     }
 
     /// Abandons the anti-entropy round in progress and starts a new one, with `peer` if that is an
-    /// active member.
+    /// active member. Until a round finds equal lists, it also takes over from peers that time out.
     pub fn reconcile_now(&mut self, now: Instant, peer: Option<I>) {
         let now = self.advance(now);
         self.machine.restart_sync(now, peer);

@@ -19,6 +19,8 @@ pub(crate) struct Join<I: Addressable, C, B> {
     pub(crate) progress: JoinProgress,
     pub(crate) address_watch: AddressWatch,
     redirect_log: RedirectLog<I>,
+    /// Whether a member list has come from a peer that was itself joining.
+    has_newcomer_feed: bool,
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
@@ -28,6 +30,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
             progress,
             address_watch: AddressWatch::default(),
             redirect_log: RedirectLog::new(),
+            has_newcomer_feed: false,
         }
     }
 
@@ -56,12 +59,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
             if evidence.has_same_members {
                 self.progress.on_agreed(now);
             }
+            self.progress.on_datagram(now);
         }
         if let Some(signal) = signal {
             self.handle_signal(now, foca, signal);
-        }
-        if evidence.is_some() {
-            self.progress.on_datagram(now);
         }
     }
 
@@ -87,6 +88,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         match signal {
             JoinSignal::Feed { from, is_newcomer } => {
                 announcer.schedule.confirm(from.addr());
+                self.has_newcomer_feed |= is_newcomer;
                 if !is_newcomer && self.progress.is_newcomer() {
                     self.establish(now, foca, Some(from));
                 }
@@ -162,8 +164,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
     /// Records that this node has found the cluster, through `peer` if there is one.
     fn establish(&mut self, now: Instant, foca: &mut Foca<I, C, B>, peer: Option<I>) {
         self.progress.on_established(now);
-        // Rounds with other newcomers say nothing about the members that `peer` knows.
-        if foca.has_reconciled() {
+        // Rounds with other newcomers say nothing about the members that `peer` knows, and the
+        // core must not rely on one as its seed (REC-18).
+        if foca.has_reconciled() || (self.has_newcomer_feed && peer.is_some()) {
             foca.reconcile_now(now, peer);
         }
     }

@@ -190,3 +190,26 @@ fn newcomers_wait_for_the_members_of_a_seed_that_answers_slowly() {
         assert_eq!(wait_ready(&net, &mut members, index.into()).1, 10);
     }
 }
+
+/// Rule: REC-18
+#[test]
+fn newcomer_does_not_rely_on_a_seed_that_is_joining() {
+    for (joining, cluster) in [(1, 50), (50, 1)] {
+        let net = Net::new();
+        // More members than one list holds. None of them responds.
+        let saved = |hosts: std::ops::Range<u16>| {
+            hosts.map(|n| Record::alive(NodeId::new(Net::addr(n), 1)))
+        };
+        let seed = net.member_with(cluster, |config| config.config(Config::lan()));
+        seed.handle.merge(saved(100..400)).expect("it runs");
+        let mut members = [
+            start(&net, joining, &[DEAD]),
+            seed,
+            start(&net, 60, &[1, 50]),
+        ];
+        net.cut(&[joining], &[cluster]);
+        let (elapsed, size) = wait_ready(&net, &mut members, 2);
+        assert_eq!(size, 303, "seed {joining} is joining");
+        assert!(elapsed < 5 * SECOND, "{elapsed:?}");
+    }
+}
