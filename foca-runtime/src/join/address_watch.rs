@@ -43,7 +43,7 @@ pub(crate) struct AddressWatch {
     pub(crate) next_check: Option<Instant>,
     is_due: bool,
     stage: Stage,
-    /// A peer whose join request arrived at another address of this host since the last check.
+    /// The latest peer whose join request arrived at another address of this host.
     pub(crate) redirected_peer: Option<SocketAddr>,
     /// `None` until the host has had the address, which behind NAT it never does.
     is_assigned: Option<bool>,

@@ -77,7 +77,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Returns the addresses whose routes select the advertised address.
-    fn route_targets(&mut self) -> Vec<SocketAddr> {
+    fn route_targets(&self) -> Vec<SocketAddr> {
         let schedule = &self.joining.announcer.schedule;
         let mut targets: Vec<_> = schedule
             .iter()
@@ -86,7 +86,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
         // Until a name resolves the address is a guess, which a redirect would make final. So the
         // peer stands in for the seeds.
-        let peer = self.joining.address_watch.redirected_peer.take();
+        let peer = self.joining.address_watch.redirected_peer;
         let is_loopback = |seed: &SocketAddr| seed.ip().to_canonical().is_loopback();
         if schedule.unresolved().next().is_some() && targets.iter().all(is_loopback) {
             targets.extend(peer);
