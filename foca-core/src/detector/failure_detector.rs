@@ -10,6 +10,7 @@ use crate::detector::relayed_probes::RelayedProbes;
 use crate::detector::rtt::RoundTrip;
 use crate::detector::sent_datagrams::SentDatagrams;
 use crate::membership::members::Members;
+use crate::membership::table::Slot;
 use crate::{Config, Identity, Instant, Unsent};
 
 /// The state of the failure detector.
@@ -37,7 +38,7 @@ pub(crate) struct FailureDetector<I> {
     pub(crate) sent: Option<SentDatagrams<I>>,
     /// The relay that most recently reached a target for this node. It is asked first, because
     /// behind a firewall few others may.
-    pub(crate) proven_relay: Option<I>,
+    pub(crate) proven_relay: Option<Slot>,
 }
 
 /// A `Ping`, or a `PingReq` to a relay.
@@ -243,8 +244,8 @@ impl<I: Identity> FailureDetector<I> {
         confirms || self.previous.as_ref().is_some_and(is_previous)
     }
 
-    /// Handles an ack forwarded by a relay.
-    pub(crate) fn on_forwarded_ack(&mut self, relay: &I, target: &I, number: u32) {
+    /// Handles an ack forwarded by the relay in `slot`.
+    pub(crate) fn on_forwarded_ack(&mut self, slot: Slot, relay: &I, target: &I, number: u32) {
         let is_match = |ping: &Outstanding<I>| ping.is_relayed_by(relay, target, number);
         let is_first_ack = match self
             .probe
@@ -257,7 +258,7 @@ impl<I: Identity> FailureDetector<I> {
                 .resolve(|pending| is_match(&pending.ping)),
         };
         if is_first_ack && !cfg!(foca_small) {
-            self.proven_relay = Some(relay.clone());
+            self.proven_relay = Some(slot);
         }
     }
 

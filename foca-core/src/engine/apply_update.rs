@@ -86,7 +86,8 @@ impl<T: Types> Machine<T> {
         end: Instant,
         is_new: bool,
     ) {
-        if self.members[slot].member.state != State::Suspect {
+        let suspect = self.members[slot].member.clone();
+        if suspect.state != State::Suspect {
             return;
         }
 
@@ -104,9 +105,12 @@ impl<T: Types> Machine<T> {
         // The ack brings the refutation sooner than gossip would. The ping carries no other
         // updates, because many peers may send one at once.
         self.members.end_suspicion_by(slot, end);
-        let suspect = self.members[slot].member.id.clone();
         let number = self.draw_probe_number();
-        self.send_with(suspect, Message::Ping { number }, Payload::ReceiverRecord);
+        self.send_with(
+            suspect.id,
+            Message::Ping { number },
+            Payload::ReceiverRecord,
+        );
     }
 
     /// Returns whether flap damping recently suppressed the member in `slot`. Peers may still be

@@ -187,7 +187,7 @@ impl<T: Types> Machine<T> {
             &self.members,
             &mut self.random,
             &confirmation.ping,
-            self.detector.proven_relay.as_ref(),
+            self.detector.proven_relay,
             &|id| !confirmations.contains(id),
             observers,
         );

@@ -125,7 +125,7 @@ impl<T: Types> Machine<T> {
         let relays = match self.members.find_active(target) {
             Some(_) => {
                 let random = &mut self.random;
-                let proven = self.detector.proven_relay.as_ref();
+                let proven = self.detector.proven_relay;
                 choose_relays(
                     &self.members,
                     random,

@@ -64,7 +64,7 @@ impl<T: Types> Machine<T> {
                 self.relay_ack(now, slot, (requester, src, number), datagram_bytes);
             }
             Message::ForwardedAck { origin, number } => {
-                self.on_forwarded_ack(&src, &origin, number)
+                self.on_forwarded_ack(slot, &src, &origin, number)
             }
             Message::Nack { origin, number } => {
                 let counts = self.detector.on_nack(&src, &origin, number);
@@ -144,7 +144,7 @@ impl<T: Types> Machine<T> {
         self.members.verify(slot);
     }
 
-    fn on_forwarded_ack(&mut self, relay: &T::I, target: &T::I, number: u32) {
+    fn on_forwarded_ack(&mut self, slot: Slot, relay: &T::I, target: &T::I, number: u32) {
         #[cfg(feature = "extensions")]
         if let Some(confirmation) = self.detector.confirmations.find(target)
             && confirmation.follows_probe()
@@ -152,7 +152,7 @@ impl<T: Types> Machine<T> {
         {
             self.last_relayed_probe = Some(target.clone());
         }
-        self.detector.on_forwarded_ack(relay, target, number);
+        self.detector.on_forwarded_ack(slot, relay, target, number);
         self.schedule_probe();
     }
 

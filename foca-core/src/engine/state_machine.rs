@@ -151,7 +151,9 @@ impl<T: Types> Machine<T> {
 
     /// Rebuilds the anti-entropy digests, or drops them if anti-entropy is disabled.
     pub(crate) fn build_view(&mut self) {
-        self.sync.abandon();
+        if !cfg!(foca_small) {
+            self.sync.abandon();
+        }
         self.schedule.stop(Timer::Reconcile);
         self.members
             .build_view(&self.addressing.codec, self.config.view_key());
@@ -273,7 +275,9 @@ impl<T: Types> Machine<T> {
     fn reset(&mut self) {
         self.schedule.stop_all();
         self.detector.abandon();
-        self.sync.on_alone();
+        if !cfg!(foca_small) {
+            self.sync.on_alone();
+        }
         self.gossip.discovery.on_alone(&self.config);
         self.gossip.has_backlog = false;
     }
