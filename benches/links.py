@@ -44,7 +44,8 @@ LAST = AGENTS - 1
 # False Downs and traffic are counted for this long. The timed trials follow.
 COUNT_SECONDS = 240
 TRIALS_PER_CLUSTER = 3
-SECRET = base64.b64encode(os.urandom(32)).decode()
+# Both programs get a raw key, because a foca agent would first have to hash a passphrase.
+KEY = os.urandom(32)
 # From linux/sched.h.
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -148,7 +149,7 @@ class Cluster:
         handler = f"user=touch {self.directory}/{FIRST_PORT + number}.event"
         agent: Member
         if self.program == "serf":
-            flags = [f"-encrypt={SECRET}", f"-event-handler={handler}"]
+            flags = [f"-encrypt={base64.b64encode(KEY).decode()}", f"-event-handler={handler}"]
             agent = SerfAgent(self.args.serf, self.directory, number, flags)
         else:
             flags = [f"--handler={handler}", *self.args.agent_flags.split()]
@@ -229,7 +230,7 @@ class Cluster:
                 return newcomer.get("/readyz?strict").strip() == "ok"
             return False
 
-        return time.time() - start if poll(is_ready, 0.1) else math.inf
+        return time.time() - start if poll(is_ready, 0.01) else math.inf
 
 
 def down_since(observer: Member, peer: Member) -> float | None:
@@ -297,7 +298,7 @@ def print_table(samples: dict[tuple[str, str, str], list[float]]) -> None:
 def main() -> None:
     args = parse_args()
     enter_namespace()
-    os.environ["FOCA_SECRET"] = SECRET
+    os.environ["FOCA_SECRET"] = KEY.hex()
     fork = multiprocessing.get_context("fork")
     results, lateness = fork.SimpleQueue(), Lateness(tolerance=0.02)
 
