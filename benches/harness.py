@@ -355,7 +355,9 @@ def require(parser: argparse.ArgumentParser, *programs: str) -> None:
 
 
 def format_value(value: float) -> str:
-    return f"over {TIMEOUT_SECONDS}" if value == math.inf else f"{value:.3g}"
+    if value == math.inf:
+        return f"over {TIMEOUT_SECONDS}"
+    return f"{value:.3g}" if value < 100 else f"{value:.0f}"
 
 
 def median_and_worst(values: list[float]) -> str:

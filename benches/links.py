@@ -3,8 +3,10 @@
 
     cargo build --release -p foca-agent
     benches/links.py
+    benches/links.py --sites 25 --runs 1
 
 It needs Linux and /dev/net/tun, gives each agent a new network namespace, and takes ten minutes.
+With --sites, it takes five.
 """
 
 import argparse
@@ -73,6 +75,11 @@ def blackouts(seconds: float, _is_uplink: bool) -> float | None:
     return None if 10 <= phase < 12 + cycle % 4 else 0.02
 
 
+def long_blackouts(seconds: float, _is_uplink: bool) -> float | None:
+    """Every 30 s the link loses all packets for 8 s."""
+    return None if 10 <= seconds % 30 < 18 else 0.02
+
+
 class Link(NamedTuple):
     """What lies between the last `far_hosts` hosts and the others."""
 
@@ -102,10 +109,10 @@ def check_errno(result: int) -> None:
 class Network:
     """Hosts with a network namespace each, which only a relay connects."""
 
-    def __init__(self, lateness: Lateness) -> None:
+    def __init__(self, hosts: int, lateness: Lateness) -> None:
         self.namespaces: list[int] = []
         self.tuns: list[int] = []
-        for host in range(AGENTS):
+        for host in range(hosts):
             check_errno(LIBC.unshare(CLONE_NEWNET))
             self.namespaces.append(os.open("/proc/thread-self/ns/net", os.O_RDONLY))
             subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
@@ -128,7 +135,7 @@ class Network:
         if self.silent_host in (source, target):
             return None
 
-        now, first_far = time.monotonic(), AGENTS - self.link.far_hosts
+        now, first_far = time.monotonic(), len(self.tuns) - self.link.far_hosts
         is_crossing = (source >= first_far) != (target >= first_far)
         delay = self.link.delay(now - self.since, source >= first_far) if is_crossing else 0
         return None if delay is None else Delivery(now + delay, self.tuns[target], packet)
@@ -245,9 +252,10 @@ def down_since(observer: Member, peer: Member) -> float | None:
 @contextlib.contextmanager
 def running(args: argparse.Namespace, program: str, lateness: Lateness) -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory() as path:
-        cluster = Cluster(args, program, Network(lateness), path)
+        hosts = 2 * args.sites if args.sites else AGENTS
+        cluster = Cluster(args, program, Network(hosts, lateness), path)
         try:
-            for _ in range(AGENTS):
+            for _ in range(hosts):
                 cluster.start_agent()
                 time.sleep(0.5)
             cluster.wait_for_last()
@@ -260,8 +268,10 @@ def running(args: argparse.Namespace, program: str, lateness: Lateness) -> Itera
 def measure(cluster: Cluster, link: Link) -> Samples:
     cluster.network.set_link(link)
     time.sleep(COUNT_SECONDS)
-    yield TRAFFIC, cluster.network.bytes / 1000 / AGENTS / COUNT_SECONDS
+    yield TRAFFIC, cluster.network.bytes / 1000 / len(cluster.agents) / COUNT_SECONDS
     yield DOWNS, sum(e.state == "down" for agent in cluster.agents for e in agent.events(0))
+    if cluster.args.sites:
+        return
 
     for _ in range(TRIALS_PER_CLUSTER):
         for row in random.sample([TAG, EVENT, CRASH, SILENT], 4):
@@ -280,18 +290,28 @@ def parse_args() -> argparse.Namespace:
     parser.add_argument("--agent-flags", default="", help="more options for the foca agents")
     parser.add_argument("--serf", default="serf", help="serf binary")
     parser.add_argument("--runs", type=int, default=3, help="clusters per program and link")
+    parser.add_argument(
+        "--sites",
+        type=int,
+        metavar="N",
+        help="only count false Downs and traffic, in blackouts between two sites of N agents",
+    )
     args = parser.parse_args()
     require(parser, args.agent, args.serf)
     if args.runs < 1:
         parser.error("--runs must be at least 1")
+    if args.sites is not None and not 1 <= args.sites <= 127:
+        parser.error("--sites must be from 1 to 127")
     return args
 
 
-def print_table(samples: dict[tuple[str, str, str], list[float]]) -> None:
-    print(f"| median (worst) | | {' | '.join(LINKS)} |\n|---|---|{'---:|' * len(LINKS)}")
-    for row in [DOWNS, CRASH, SILENT, READY, TAG, EVENT, TRAFFIC]:
+def print_table(
+    links: list[str], rows: list[str], samples: dict[tuple[str, str, str], list[float]]
+) -> None:
+    print(f"| median (worst) | | {' | '.join(links)} |\n|---|---|{'---:|' * len(links)}")
+    for row in rows:
         for label, program in [(f" {row}", "ours"), ("", "serf")]:
-            cells = [median_and_worst(samples[program, link, row]) for link in LINKS]
+            cells = [median_and_worst(samples[program, link, row]) for link in links]
             print(f"|{label} | {program} | {' | '.join(cells)} |")
 
 
@@ -302,15 +322,23 @@ def main() -> None:
     fork = multiprocessing.get_context("fork")
     results, lateness = fork.SimpleQueue(), Lateness(tolerance=0.02)
 
+    links, rows = LINKS, [DOWNS, CRASH, SILENT, READY, TAG, EVENT, TRAFFIC]
+    if args.sites:
+        links = {
+            "blackouts of 2 to 5 s": Link(args.sites, blackouts),
+            "blackouts of 8 s": Link(args.sites, long_blackouts),
+        }
+        rows = [DOWNS, TRAFFIC]
+
     def run(program: str, link: str) -> None:
         with running(args, program, lateness) as cluster:
-            for row, value in measure(cluster, LINKS[link]):
+            for row, value in measure(cluster, links[link]):
                 results.put(((program, link, row), value))
 
     # The clusters mostly wait, so all run at once. Only their starts are spread, to spare the CPU.
     workers = [
         fork.Process(target=run, args=[program, link], daemon=True)
-        for link in [*LINKS] * args.runs
+        for link in [*links] * args.runs
         for program in ["ours", "serf"]
     ]
     for worker in workers:
@@ -326,7 +354,7 @@ def main() -> None:
         else:
             key, value = results.get()
             samples[key].append(value)
-    print_table(samples)
+    print_table([*links], rows, samples)
     print(f"\n{lateness}")
 
 
