@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Searches for deployments in which the current code fails, or does much worse than a release.
 
-Each case draws a cluster, a preset, a network, a size of tags and one everyday event, which
-ci/simulation/deployment simulates with each version. Every case must converge, and its traffic must
-then return to the idle rate. A figure that is much worse than the release's with the first seed is
-reported if it is so with most further seeds.
+Each case draws a cluster, a preset, a network, a load of tags and user events, and one everyday
+event, which ci/simulation/deployment simulates with each version. Every case must converge, and its
+traffic must then return to the idle rate. A figure that breaks a rule, or is much worse than the
+release's, with the first seed is reported if it does so with most further seeds.
 """
 
 import argparse
@@ -18,7 +18,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -42,9 +42,12 @@ ROUND_TRIPS_MS = {
 
 # The events in which an agent starts.
 STARTS = ["join", "restart", "reboot"]
-FAILURES = ["crash", "power-off", "pause", "partition"]
-UNSTEADY_LINKS = ["bufferbloat", "blackouts"]
-EVENTS = ["join", *STARTS, "device-reboot", "tag-change", "leave", *FAILURES, *UNSTEADY_LINKS]
+FAILURES = ["crash", "power-off", "pause", "partition", "stalls"]
+UNSTEADY_LINKS = ["bufferbloat", "blackouts", "blip"]
+EVENTS = [*STARTS, "device-reboot", "tag-change", "leave", *FAILURES, *UNSTEADY_LINKS, "nothing"]
+# These have the most variants, so they are drawn more often.
+EVENTS += ["join", "join", "blip", "stalls", "nothing"]
+OUTAGE_PERIODS: dict[str, list[float]] = {"blip": [3, 4, 4, 6, 8], "stalls": [3, 4.5, 4.5]}
 
 
 @dataclass(frozen=True)
@@ -62,7 +65,20 @@ class Case:
     round_trip_ms: int
     loss_percent: int
     tag_bytes: int
+    peer_tag_bytes: int
     uplink_kbit: int
+    downlink_kbit: int
+    departed: int
+    outage_periods: float
+    timer_delay_percent: int
+    user_events_per_period: float
+    firewall: str | None = None
+
+    @property
+    def is_good_lan(self) -> bool:
+        """Whether the preset is `lan`, and the links are good apart from the event."""
+        faults = [self.loss_percent, self.uplink_kbit, self.downlink_kbit, self.firewall]
+        return self.preset == "lan" and self.round_trip_ms < 100 and not any(faults)
 
     @property
     def is_far(self) -> bool:
@@ -99,24 +115,40 @@ class Limit:
     text: str
 
 
-TRADE_OFFS = [
-    # 1bcf7847 sent less because it gave up: its newcomers had no tags after a minute.
-    TradeOff(
-        "1bcf7847",
-        ["all_bytes"],
-        lambda case: case.is_far and case.event in STARTS,
-        lambda case: Margin(3, 50_000),
-        "anti-entropy and large tags get through at round trips above `probe_rtt`",
+@dataclass(frozen=True)
+class Rule:
+    """A ceiling for a figure that holds whatever a release does."""
+
+    figure: str
+    applies: Callable[[Case], bool]
+    ceiling: float
+    text: str
+
+
+RULES = [
+    # That is ten reports among 50 agents.
+    Rule(
+        "false_downs",
+        lambda case: (
+            case.is_good_lan
+            and case.event == "blip"
+            and case.outage_periods <= 4
+            and 5 <= case.affected <= case.agents - 5
+        ),
+        0.2,
+        "a short blip between groups must down almost nobody",
     ),
-    # Among 1,000 members, the gossip about them doubles the traffic while the link is bad.
-    TradeOff(
-        "1bcf7847",
-        ["all_bytes"],
-        lambda case: case.event == "bufferbloat",
-        lambda case: Margin(2.5, 50_000),
-        "late members keep refuting suspicions instead of being declared down",
+    # A leader steps down at the second stall that peers notice. This allows for four stalls, each
+    # with its handover delay.
+    Rule(
+        "seconds_without_leader",
+        lambda case: case.is_good_lan and 2 * case.affected < case.agents,
+        25,
+        "a healthy majority must have a leader",
     ),
 ]
+
+TRADE_OFFS: list[TradeOff] = []
 
 # docs/PERFORMANCE.md states these under "Sizing".
 LIMITS = [
@@ -138,6 +170,8 @@ LIMITS = [
 def margins(case: Case) -> dict[str, Margin]:
     """Returns the margins beyond which a figure is much worse."""
     time = Margin(1.5, (PROBE_PERIOD_MS[case.preset] / 4 + 2 * case.round_trip_ms) / 1_000)
+    # A percentile of many deliveries varies less than the time of one recovery.
+    delay = Margin(1.25, (PROBE_PERIOD_MS[case.preset] / 10 + case.round_trip_ms / 2) / 1_000)
     return {
         "seconds_with_incomplete_views": time,
         "seconds_with_incomplete_tags": time,
@@ -145,6 +179,10 @@ def margins(case: Case) -> dict[str, Margin]:
         "seconds_without_leader": time,
         "seconds_with_two_leaders": time,
         "false_downs": Margin(2, 0.5),
+        "false_downs_within_group": Margin(2, 0.5),
+        "user_event_seconds_median": delay,
+        "user_event_seconds_p99": delay,
+        "user_events_lost_percent": Margin(2, 2),
         "most_bytes_sent": Margin(2, 20_000),
         "most_bytes_received": Margin(2, 20_000),
         "all_bytes": Margin(1.5, 50_000),
@@ -153,12 +191,15 @@ def margins(case: Case) -> dict[str, Margin]:
 
 def draw(number: int, agents: int | None) -> Case:
     pick = random.Random(number).choice
-    event = pick(EVENTS)
+    # The events take turns, so that a short search has all of them.
+    event = EVENTS[number % len(EVENTS)]
     agents = pick([agents or size for size in (3, 5, 8, 14, 25, 50, 80)])
     devices = pick([2, 20, 60] if event == "device-reboot" else [0, 0, 0, 0, 2, 20, 60])
     group = devices if event == "device-reboot" else agents
     preset = pick(["lan", "lan", "lan", "fast", "wan"])
-    return Case(
+    # At 128 kbit/s, one full datagram would take longer than the ack timeout of `fast`.
+    downlinks = [0, 0, 0, 1_000, 1_000 if preset == "fast" else 128]
+    case = Case(
         event=event,
         agents=agents,
         devices=devices,
@@ -170,8 +211,32 @@ def draw(number: int, agents: int | None) -> Case:
         round_trip_ms=pick(ROUND_TRIPS_MS[preset]),
         loss_percent=pick([0, 0, 2, 10]),
         tag_bytes=pick([0, 700, 2_000, 10_000]),
+        peer_tag_bytes=0,
         uplink_kbit=pick([0, 0, 1_000, 64]),
+        # A simulated downlink would stop together with its host.
+        downlink_kbit=0 if event in ("pause", "stalls") else pick(downlinks),
+        departed=pick([0, 0, 2]),
+        outage_periods=pick(OUTAGE_PERIODS.get(event, [0])),
+        timer_delay_percent=pick([0, 0, 2, 5]),
+        user_events_per_period=pick([0, 0, 0, 0.25]),
     )
+
+    # Independent draws would seldom give the conditions that the rules and these faults need.
+    unlimited = replace(case, uplink_kbit=0, downlink_kbit=0)
+    good_lan = replace(unlimited, preset="lan", round_trip_ms=pick([1, 30, 90]), loss_percent=0)
+    firewall = pick(["blocked-pair", "seeds-only"]) if agents > 5 else "blocked-pair"
+    blocked = replace(
+        unlimited, firewall=firewall, affected=min(case.affected, 3), joins_through_device=False
+    )
+    busy = replace(good_lan, user_events_per_period=200 // agents, loss_percent=pick([10, 25, 25]))
+    fetching = replace(good_lan, affected=1, downlink_kbit=128, peer_tag_bytes=1_000)
+    variants = {
+        "blip": [replace(it, affected=agents // 2) for it in (case, good_lan, good_lan)],
+        "stalls": [replace(good_lan, affects_leader=True)],
+        "join": [case, blocked, fetching],
+        "nothing": [blocked, blocked, busy, busy],
+    }
+    return pick([case, *variants.get(event, [])])
 
 
 def output(*command: str | Path) -> str:
@@ -212,6 +277,13 @@ def broken_rules(case: Case, version: str) -> list[tuple[str, str | None]]:
         broken.append(f"does not converge ({', '.join(figures['unconverged'])})")
     if figures["idle_bytes_received"] > IDLE_BYTES_MAX:
         broken.append(f"an idle host receives {figures['idle_bytes_received']:,} B per period")
+    for rule in RULES:
+        if rule.applies(case) and figures[rule.figure] > rule.ceiling:
+            median = statistics.median(
+                measure(version, case, it)[rule.figure] for it in FURTHER_SEEDS
+            )
+            if median > rule.ceiling:
+                broken.append(f"{rule.text} ({rule.figure}: {median:.2f}, at most {rule.ceiling})")
 
     excuse = next((f"limit: {it.text}" for it in LIMITS if it.applies(case)), None)
     return [(text, excuse) for text in broken]
@@ -278,15 +350,21 @@ def main() -> int:
     parser.add_argument(
         "--agents", type=int, help="the number of agents in every case (default: 3 to 80)"
     )
+    parser.add_argument(
+        "--jobs",
+        type=int,
+        default=os.cpu_count() or 1,
+        help="cases at a time (default: one per core)",
+    )
     options = parser.parse_args()
-    if options.cases < 1 or options.agents is not None and options.agents < 2:
-        parser.error("a search needs at least one case and two agents")
+    if min(options.cases, options.jobs) < 1 or options.agents is not None and options.agents < 2:
+        parser.error("a search needs at least one case, one job and two agents")
     options.releases = options.releases or output("ci/compat/released").split()[-1:]
 
     for version in [*options.releases, options.candidate]:
         build(version)
     numbers = range(options.first, options.first + options.cases)
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
+    with ThreadPoolExecutor(options.jobs) as pool:
         failures = sum(pool.map(lambda number: has_failed(number, options), numbers))
     print(f"{failures} of {options.cases} cases have failed beside {', '.join(options.releases)}")
     return int(failures > 0)

@@ -29,10 +29,30 @@ pub(crate) enum Event {
     Bufferbloat,
     /// The link to the affected hosts fails for 2 to 5 probe periods, once in every 30.
     Blackouts,
+    /// The link to the affected hosts fails once, for `outage_periods`.
+    Blip,
+    /// The affected hosts keep stalling: for half of `outage_periods`, three quarters, and all of
+    /// it in turn.
+    Stalls,
+    /// Nothing happens, apart from the firewall and the user events.
+    Nothing,
 }
 
-/// Number of probe periods for which a link is unsteady.
+/// A firewall mistake that is made with the event, and repaired after [`UNSTEADY_PERIODS`].
+#[derive(Clone, Copy, Deserialize, PartialEq)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Firewall {
+    /// One affected host and one other agent cannot reach each other.
+    BlockedPair,
+    /// The affected hosts reach only the first three other agents, which include their seed.
+    SeedsOnly,
+}
+
+/// Number of probe periods for which a lasting or repeated fault goes on.
 const UNSTEADY_PERIODS: u32 = 120;
+
+/// Probe periods between the starts of two stalls. A whole number would keep step with the probes.
+const STALL_CYCLE: f64 = 12.35;
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -49,6 +69,8 @@ pub(crate) struct Case {
     pub(crate) event: Event,
     pub(crate) agents: u16,
     devices: u16,
+    /// The number of further agents that crashed well before the event.
+    departed: u16,
     /// The number of hosts that the event affects.
     affected: u16,
     /// Whether those are the first agents, which include the leader, or the last.
@@ -61,14 +83,36 @@ pub(crate) struct Case {
     loss_percent: u32,
     /// The size of an affected agent's tags.
     pub(crate) tag_bytes: usize,
+    /// The size of the other agents' tags.
+    pub(crate) peer_tag_bytes: usize,
     /// An affected host's uplink in kbit/s, or 0 for no limit.
     uplink_kbit: u32,
+    /// An affected host's downlink in kbit/s, or 0 for no limit.
+    pub(crate) downlink_kbit: u32,
+    firewall: Option<Firewall>,
+    outage_periods: f64,
+    /// How late all timers fire, in percent of the probe period.
+    timer_delay_percent: u32,
+    /// The rate at which the first seed sends user events.
+    user_events_per_period: f64,
     pub(crate) random_seed: u64,
 }
 
 impl Case {
     pub(crate) fn hosts(&self) -> Range<u16> {
         0..self.agents + self.devices
+    }
+
+    pub(crate) fn departed(&self) -> Range<u16> {
+        self.hosts().end..self.hosts().end + self.departed
+    }
+
+    pub(crate) fn is_agent(&self, host: u16) -> bool {
+        host < self.agents || self.departed().contains(&host)
+    }
+
+    fn unaffected_agents(&self) -> impl Iterator<Item = u16> {
+        (0..self.agents).filter(|host| !self.affected().contains(host))
     }
 
     pub(crate) fn affected(&self) -> Range<u16> {
@@ -85,12 +129,12 @@ impl Case {
     /// Returns whether an agent joins the election. Affected agents and others do, but only a few
     /// of each, because a large election would take most of the simulation's time.
     pub(crate) fn is_candidate(&self, host: u16) -> bool {
-        host < 3 || host + 3 >= self.agents
+        host < self.agents && (host < 3 || host + 3 >= self.agents)
     }
 
     /// Returns the seed with which the cluster forms. The event does not affect it.
     pub(crate) fn first_seed(&self) -> u16 {
-        let unaffected = self.hosts().find(|host| !self.affected().contains(host));
+        let unaffected = self.unaffected_agents().next();
         unaffected.expect("the event spares an agent")
     }
 
@@ -124,10 +168,21 @@ impl Case {
         self.config().probe_period
     }
 
-    /// Returns for how long the link to the affected hosts is unsteady.
+    pub(crate) fn timer_delay(&self) -> Duration {
+        self.probe_period() * self.timer_delay_percent / 100
+    }
+
+    /// Returns for how long faults go on after the start of the event.
     pub(crate) fn unsteady_time(&self) -> Duration {
-        let is_unsteady = matches!(self.event, Event::Bufferbloat | Event::Blackouts);
-        self.probe_period() * UNSTEADY_PERIODS * u32::from(is_unsteady)
+        let is_repeated = matches!(
+            self.event,
+            Event::Bufferbloat | Event::Blackouts | Event::Stalls
+        );
+        if is_repeated || self.firewall.is_some() {
+            self.probe_period() * UNSTEADY_PERIODS
+        } else {
+            self.probe_period().mul_f64(self.outage_periods)
+        }
     }
 
     /// Returns the time in which a cluster with this preset forms, or gets over an event.
@@ -156,17 +211,53 @@ impl Case {
         }
 
         let periods = time.div_duration_f64(self.probe_period());
+        let is_cut = match self.event {
+            Event::Blackouts => (10.0..12.0 + (periods / 30.0).floor()).contains(&(periods % 30.0)),
+            Event::Blip => periods < self.outage_periods,
+            _ => false,
+        };
         if self.event == Event::Bufferbloat {
             // A queue fills and drains no faster than time passes, so it reorders nothing.
             let swing = 1.0 + (periods % 20.0 - 10.0).abs() / 5.0;
             let to_edge = periods.min(f64::from(UNSTEADY_PERIODS) - periods);
             let delay = self.probe_period().mul_f64(swing.min(to_edge));
             up.latency = *up.latency.start() + delay..=*up.latency.end() + delay;
-        } else if (10.0..12.0 + (periods / 30.0).floor()).contains(&(periods % 30.0)) {
+        } else if is_cut {
             down.loss_per_million = 1_000_000;
             up.loss_per_million = 1_000_000;
         }
         [down, up]
+    }
+
+    /// Returns whether the affected hosts are stalled, at a time after the start of the event.
+    pub(crate) fn is_stalled_at(&self, time: Duration) -> bool {
+        let periods = time.div_duration_f64(self.probe_period());
+        let share = [0.5, 0.75, 1.0][(periods / STALL_CYCLE) as usize % 3];
+        self.event == Event::Stalls
+            && time < self.unsteady_time()
+            && periods % STALL_CYCLE < self.outage_periods * share
+    }
+
+    /// Returns the two groups of hosts between which the firewall drops all datagrams.
+    pub(crate) fn blocked_hosts(&self) -> Option<[Vec<u16>; 2]> {
+        Some(match self.firewall? {
+            Firewall::BlockedPair => {
+                let peer = self.unaffected_agents().skip(1).last()?;
+                [vec![self.affected().start], vec![peer]]
+            }
+            Firewall::SeedsOnly => {
+                let seeds: Vec<_> = self.unaffected_agents().take(3).collect();
+                let peers = self.hosts().filter(|host| !seeds.contains(host));
+                [self.affected().collect(), peers.collect()]
+            }
+        })
+    }
+
+    /// Returns how many user events are sent until a time after the start of the event. The last
+    /// has a third of the settling time to arrive.
+    pub(crate) fn user_events_until(&self, time: Duration) -> usize {
+        let time = time.min(self.unsteady_time() + self.settling_time() * 2 / 3);
+        (time.div_duration_f64(self.probe_period()) * self.user_events_per_period) as usize
     }
 
     pub(crate) fn uplink(&self) -> Access {

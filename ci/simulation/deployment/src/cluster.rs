@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::Event;
-use foca_runtime::{NodeId, View};
+use foca_runtime::{Handle, NodeId, View};
 use foca_sim_network::Network;
 
 use crate::case::Case;
-use crate::host::{Agent, Host, Start};
+use crate::host::{Agent, Host, Program, Start};
 
 /// A running process.
 struct Process {
@@ -25,6 +25,8 @@ pub(crate) struct Cluster {
     running: BTreeMap<SocketAddr, Process>,
     /// The agents that are leaving gracefully, or have left.
     leavers: BTreeSet<SocketAddr>,
+    /// Whether the affected hosts are in one of their repeated stalls.
+    is_stalled: bool,
 }
 
 pub(crate) fn addr(host: u16) -> SocketAddr {
@@ -39,6 +41,7 @@ impl Cluster {
             case,
             running: BTreeMap::new(),
             leavers: BTreeSet::new(),
+            is_stalled: false,
         }
     }
 
@@ -48,7 +51,7 @@ impl Cluster {
         let start = Start {
             now,
             id: NodeId::new(addr(host), generation),
-            config: if host < self.case.agents {
+            config: if self.case.is_agent(host) {
                 self.case.config()
             } else {
                 self.case.device_config()
@@ -56,12 +59,17 @@ impl Cluster {
             seed: addr(seed),
             random_seed: self.case.random_seed << 48 | generation << 16 | u64::from(host),
         };
-        let (machine, version) = if host < self.case.agents {
-            (Host::agent(start, self.tags(host)), Some(self.version()))
+        let (program, version) = if self.case.is_agent(host) {
+            (Program::agent(start, self.tags(host)), Some(self.version()))
         } else {
-            (Host::device(start), None)
+            (Program::device(start), None)
         };
 
+        let machine = Host {
+            program,
+            timer_delay: self.case.timer_delay(),
+            downlink: None,
+        };
         self.network.insert(addr(host), machine);
         let process = Process {
             generation,
@@ -81,21 +89,44 @@ impl Cluster {
         self.running.remove(&addr(host));
     }
 
-    pub(crate) fn leave(&mut self, host: u16) {
+    pub(crate) fn command(&mut self, host: u16, command: impl FnOnce(&Handle)) {
         self.network.with(&addr(host), |host, now| {
-            if let Host::Agent(agent) = host {
-                agent.driver.command(now, |node| node.leave());
+            if let Program::Agent(agent) = &mut host.program {
+                agent.driver.command(now, command);
             }
         });
+    }
+
+    pub(crate) fn leave(&mut self, host: u16) {
+        self.command(host, |node| node.leave());
         self.running.remove(&addr(host));
         self.leavers.insert(addr(host));
+    }
+
+    /// Starts and ends the faults, at a time after the start of the event.
+    pub(crate) fn update_faults(&mut self, time: Duration) {
+        let [down, up] = self.case.links_at(time);
+        self.network.set_link_between(0, 1, down);
+        self.network.set_link_between(1, 0, up);
+        if time >= self.case.unsteady_time() {
+            self.network.heal();
+        }
+
+        self.is_stalled = self.case.is_stalled_at(time);
+        for addr in self.case.affected().map(addr) {
+            if self.is_stalled {
+                self.network.pause(&addr);
+            } else if self.running.contains_key(&addr) {
+                self.network.resume(&addr);
+            }
+        }
     }
 
     /// Runs the network, and then ends the processes that have finished leaving.
     pub(crate) fn run_for(&mut self, time: Duration) {
         self.network.run_for(time);
         for addr in &self.leavers {
-            if let Some(Host::Agent(agent)) = self.network.machine(addr)
+            if let Some(agent) = self.network.machine(addr).and_then(Host::agent)
                 && agent.take_events().any(|event| event == Event::Left)
             {
                 self.network.kill(addr);
@@ -105,12 +136,7 @@ impl Cluster {
 
     pub(crate) fn change_tags(&mut self, host: u16) {
         let (tags, version) = (self.tags(host), self.version());
-        self.network.with(&addr(host), |host, now| {
-            if let Host::Agent(agent) = host {
-                let result = agent.driver.command(now, |node| node.set_tags(tags));
-                result.expect("the tags fit");
-            }
-        });
+        self.command(host, |node| node.set_tags(tags).expect("the tags fit"));
         let process = self.running.get_mut(&addr(host));
         process.expect("a running agent").version = Some(version);
     }
@@ -121,7 +147,11 @@ impl Cluster {
 
     fn tags(&self, host: u16) -> [(&'static str, String); 3] {
         let is_affected = self.case.affected().contains(&host);
-        let len = if is_affected { self.case.tag_bytes } else { 0 };
+        let len = if is_affected {
+            self.case.tag_bytes
+        } else {
+            self.case.peer_tag_bytes
+        };
         // Every byte changes with the event, so that a patch is no shorter than the value.
         let is_initial = self.network.now().as_micros() == 0;
         let filler = if is_initial { "a" } else { "b" };
@@ -134,10 +164,21 @@ impl Cluster {
 
     pub(crate) fn agents(&self) -> impl Iterator<Item = &Agent> {
         let machines = self.network.machines();
-        machines.filter_map(|(addr, host)| match host {
-            Host::Agent(agent) if !self.leavers.contains(addr) => Some(&**agent),
-            Host::Agent(_) | Host::Device(_) => None,
-        })
+        let staying = machines.filter(|(addr, _)| !self.leavers.contains(addr));
+        staying.filter_map(|(_, host)| host.agent())
+    }
+
+    /// Counts the agents that act as the leader, which a stalled one cannot.
+    pub(crate) fn leaders(&self) -> usize {
+        self.agents()
+            .filter(|agent| !(self.is_stalled && self.is_affected(&agent.id)))
+            .filter_map(|agent| agent.election.as_ref()?.leadership())
+            .count()
+    }
+
+    pub(crate) fn is_affected(&self, id: &NodeId) -> bool {
+        let hosts = self.case.affected();
+        (addr(hosts.start)..addr(hosts.end)).contains(&id.socket_addr())
     }
 
     /// Returns whether a process has crashed or lost its host.

@@ -1,4 +1,4 @@
-//! Convergence times, false Downs and traffic after an event.
+//! Convergence times, false Downs, delays and traffic after an event.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::cluster::Cluster;
 use crate::host::Agent;
+use crate::user_events::Stream;
 
 /// The views and leaders are inspected this many times in a probe period.
 const SAMPLES_PER_PERIOD: u32 = 20;
@@ -34,6 +35,11 @@ pub(crate) struct Figures {
     seconds_with_two_leaders: f64,
     /// How often the average agent has reported a process as down that had not failed.
     false_downs: f64,
+    /// Those in which the event affects both the agent and the process, or neither.
+    false_downs_within_group: f64,
+    user_event_seconds_median: f64,
+    user_event_seconds_p99: f64,
+    user_events_lost_percent: f64,
     most_bytes_sent: usize,
     most_bytes_received: usize,
     all_bytes: usize,
@@ -92,8 +98,7 @@ impl Observer {
 fn sample(cluster: &Cluster, observers: &mut [Observer]) -> [(&'static str, bool); 5] {
     observers.iter_mut().for_each(|it| it.update(cluster));
     let is_ready = |agent: &Agent| agent.driver.handle().readiness().is_ready();
-    let elections = cluster.agents().filter_map(|it| it.election.as_ref());
-    let leaders = elections.filter_map(|it| it.leadership()).count();
+    let leaders = cluster.leaders();
     [
         ("views", !observers.iter().all(|it| it.is_complete)),
         ("tags", !observers.iter().all(|it| it.has_all_tags)),
@@ -106,18 +111,19 @@ fn sample(cluster: &Cluster, observers: &mut [Observer]) -> [(&'static str, bool
 /// Runs the cluster until it has got over the event, or should have.
 pub(crate) fn measure(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> Figures {
     // Verdicts from the time of a pause or partition were not false.
-    take_false_downs(cluster);
+    cluster.agents().flat_map(Agent::take_events).for_each(drop);
 
     let case = cluster.case;
     let mut figures = Figures::default();
     let mut observers: Vec<_> = cluster.agents().map(Observer::new).collect();
+    let mut user_events = Stream::new(cluster);
     let step = case.probe_period() / SAMPLES_PER_PERIOD;
     let mut time = Duration::ZERO;
     while time < case.unsteady_time() + case.settling_time() {
-        let [down, up] = case.links_at(time);
-        cluster.network.set_link_between(0, 1, down);
-        cluster.network.set_link_between(1, 0, up);
+        cluster.update_faults(time);
+        user_events.send(cluster, time);
         cluster.run_for(step);
+        user_events.receive(cluster);
         time += step;
 
         let seconds = [
@@ -130,12 +136,15 @@ pub(crate) fn measure(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> Figu
         for (seconds, (_, is_wrong)) in seconds.into_iter().zip(sample(cluster, &mut observers)) {
             *seconds += step.as_secs_f64() * f64::from(is_wrong);
         }
-        figures.false_downs += take_false_downs(cluster) as f64 / observers.len() as f64;
+        count_false_downs(cluster, &mut figures);
     }
 
     let Traffic { sent, received } = traffic.take();
     let unconverged = wait_for_convergence(cluster, &mut observers);
     Figures {
+        user_event_seconds_median: user_events.delay(50),
+        user_event_seconds_p99: user_events.delay(99),
+        user_events_lost_percent: user_events.lost_percent(),
         most_bytes_sent: sent.values().copied().max().unwrap_or(0),
         most_bytes_received: received.values().copied().max().unwrap_or(0),
         all_bytes: sent.values().sum(),
@@ -168,9 +177,18 @@ fn measure_idle_traffic(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> us
 }
 
 /// Drains the agents' events, and counts those that report a process as down that has not failed.
-fn take_false_downs(cluster: &Cluster) -> usize {
-    let events = cluster.agents().flat_map(Agent::take_events);
-    events
-        .filter(|event| matches!(event, Event::MemberDown(id) if !cluster.has_failed(id)))
-        .count()
+fn count_false_downs(cluster: &Cluster, figures: &mut Figures) {
+    let weight = 1.0 / cluster.agents().count() as f64;
+    for agent in cluster.agents() {
+        for event in agent.take_events() {
+            if let Event::MemberDown(id) = event
+                && !cluster.has_failed(&id)
+            {
+                figures.false_downs += weight;
+                if cluster.is_affected(&id) == cluster.is_affected(&agent.id) {
+                    figures.false_downs_within_group += weight;
+                }
+            }
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! An agent or a device on the simulated network.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Config, Event, Foca, Instant, NoBroadcasts, Setup};
@@ -9,7 +10,11 @@ use foca_runtime::{Election, NodeConfig, NodeId, PostcardCodec};
 use foca_sim_network::Machine;
 use foca_sim_network::levels::DriverMachine;
 
+use crate::downlink::Downlink;
+
 pub(crate) struct Agent {
+    /// The identity with which it started.
+    pub(crate) id: NodeId,
     pub(crate) driver: DriverMachine,
     pub(crate) election: Option<Election>,
 }
@@ -20,12 +25,12 @@ impl Agent {
     }
 }
 
-pub(crate) enum Host {
+pub(crate) enum Program {
     Agent(Box<Agent>),
     Device(Box<Foca<NodeId, PostcardCodec, NoBroadcasts>>),
 }
 
-/// What either kind of host starts with.
+/// What either kind of program starts with.
 pub(crate) struct Start {
     pub(crate) now: Instant,
     pub(crate) id: NodeId,
@@ -34,7 +39,7 @@ pub(crate) struct Start {
     pub(crate) random_seed: u64,
 }
 
-impl Host {
+impl Program {
     pub(crate) fn agent(start: Start, tags: [(&str, String); 3]) -> Self {
         let is_candidate = tags.contains(&("candidate", true.to_string()));
         let config = NodeConfig::new(start.id, PostcardCodec)
@@ -46,7 +51,11 @@ impl Host {
         let driver = DriverMachine::start(config, start.now).expect("a valid configuration");
         let handle = driver.handle();
         let election = is_candidate.then(|| handle.election(|it| it.tag("candidate") == "true"));
-        Self::Agent(Box::new(Agent { driver, election }))
+        Self::Agent(Box::new(Agent {
+            id: start.id,
+            driver,
+            election,
+        }))
     }
 
     pub(crate) fn device(start: Start) -> Self {
@@ -72,36 +81,60 @@ impl Host {
     }
 }
 
+pub(crate) struct Host {
+    pub(crate) program: Program,
+    pub(crate) timer_delay: Duration,
+    pub(crate) downlink: Option<Downlink>,
+}
+
+impl Host {
+    pub(crate) fn agent(&self) -> Option<&Agent> {
+        match &self.program {
+            Program::Agent(agent) => Some(agent),
+            Program::Device(_) => None,
+        }
+    }
+}
+
 impl Machine for Host {
     type Addr = SocketAddr;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
-        self.machine().handle_datagram(now, datagram);
+        match &mut self.downlink {
+            Some(downlink) => downlink.push(now, datagram),
+            None => self.program.machine().handle_datagram(now, datagram),
+        }
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
-        self.machine().handle_refused(now, datagram);
+        self.program.machine().handle_refused(now, datagram);
     }
 
     fn handle_timeout(&mut self, now: Instant) {
-        self.machine().handle_timeout(now);
+        match self.downlink.as_mut().and_then(|it| it.pop(now)) {
+            Some(datagram) => self.program.machine().handle_datagram(now, &datagram),
+            None => self.program.machine().handle_timeout(now),
+        }
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
-        if let Self::Device(foca) = self {
+        if let Program::Device(foca) = &mut self.program {
             while foca.poll_event().is_some() {}
         }
-        self.machine().poll_transmit(now, out)
+        self.program.machine().poll_transmit(now, out)
     }
 
     fn poll_timeout(&self) -> Option<Instant> {
-        match self {
-            Self::Agent(agent) => agent.driver.poll_timeout(),
-            Self::Device(foca) => foca.poll_timeout(),
-        }
+        let deadline = match &self.program {
+            Program::Agent(agent) => agent.driver.poll_timeout(),
+            Program::Device(foca) => foca.poll_timeout(),
+        };
+        let timer = deadline.map(|at| at + self.timer_delay);
+        let arrival = self.downlink.as_ref().and_then(Downlink::next_arrival);
+        timer.into_iter().chain(arrival).min()
     }
 
     fn reads_on(&self) -> bool {
-        matches!(self, Self::Agent(agent) if agent.driver.reads_on())
+        self.agent().is_some_and(|agent| agent.driver.reads_on())
     }
 }

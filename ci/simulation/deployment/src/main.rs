@@ -5,14 +5,18 @@
 
 mod case;
 mod cluster;
+mod downlink;
 mod figures;
 mod host;
+mod user_events;
 
 use std::error::Error;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use crate::case::{Case, Event};
 use crate::cluster::{Cluster, addr};
+use crate::downlink::Downlink;
 use crate::figures::Traffic;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -22,12 +26,16 @@ fn main() -> Result<(), Box<dyn Error>> {
     // The cluster forms on a perfect network, and is not measured meanwhile, because that traffic
     // would hide the event's.
     let mut cluster = Cluster::new(case);
-    for host in case.hosts() {
+    for host in case.hosts().chain(case.departed()) {
         if case.event != Event::Join || !case.affected().contains(&host) {
             cluster.start(host, case.first_seed());
         }
     }
     cluster.network.run_for(case.settling_time());
+    if !case.departed().is_empty() {
+        case.departed().for_each(|host| cluster.kill(host));
+        cluster.network.run_for(case.settling_time());
+    }
     cluster.network.set_link(case.link());
 
     let traffic = Traffic::tap(&mut cluster);
@@ -42,8 +50,10 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn interrupt(cluster: &mut Cluster, case: &Case) {
     let affected = case.affected();
     let outage = match case.event {
-        Event::Join | Event::TagChange | Event::Leave => Duration::ZERO,
-        Event::Bufferbloat | Event::Blackouts => {
+        Event::Join | Event::TagChange | Event::Leave | Event::Stalls | Event::Nothing => {
+            Duration::ZERO
+        }
+        Event::Bufferbloat | Event::Blackouts | Event::Blip => {
             affected.for_each(|host| cluster.network.set_place(&addr(host), 1));
             Duration::ZERO
         }
@@ -77,8 +87,14 @@ fn interrupt(cluster: &mut Cluster, case: &Case) {
     cluster.network.run_for(outage);
 }
 
-/// Puts the affected hosts behind their uplinks, and does the part of the event that needs those.
+/// Puts the affected hosts behind their firewall and links, and does the rest of the event.
 fn recover(cluster: &mut Cluster, case: &Case) {
+    if let Some(groups) = case.blocked_hosts() {
+        let [inside, outside]: [Vec<_>; 2] = groups.map(|it| it.into_iter().map(addr).collect());
+        cluster.network.cut(&inside, &outside);
+        cluster.network.cut(&outside, &inside);
+    }
+
     for host in case.affected() {
         cluster.network.set_access(&addr(host), case.uplink());
         match case.event {
@@ -89,7 +105,16 @@ fn recover(cluster: &mut Cluster, case: &Case) {
             Event::Pause => cluster.network.resume(&addr(host)),
             Event::Partition => cluster.network.heal(),
             Event::Leave => cluster.leave(host),
-            Event::Crash | Event::PowerOff | Event::Bufferbloat | Event::Blackouts => {}
+            Event::Crash
+            | Event::PowerOff
+            | Event::Bufferbloat
+            | Event::Blackouts
+            | Event::Blip
+            | Event::Stalls
+            | Event::Nothing => {}
         }
+        cluster.network.with(&addr(host), |host, _| {
+            host.downlink = NonZeroU32::new(case.downlink_kbit).map(Downlink::new);
+        });
     }
 }
