@@ -148,9 +148,17 @@ RULES = [
     ),
 ]
 
-TRADE_OFFS: list[TradeOff] = []
+TRADE_OFFS = [
+    TradeOff(
+        "6c314f33",
+        ["seconds_with_incomplete_views", "seconds_with_incomplete_tags", "seconds_without_leader"],
+        lambda case: case.event in ("power-off", "pause", "partition") and case.affected > 1,
+        lambda case: Margin(1, 3 * PROBE_PERIOD_MS[case.preset] / 1_000),
+        "hosts that fall silent together are declared down up to three probe periods later",
+    ),
+]
 
-# docs/PERFORMANCE.md states these under "Sizing".
+# docs/PERFORMANCE.md states these under "Sizing", and examples/firmware/README.md the last.
 LIMITS = [
     Limit(
         lambda case: (case.preset, case.uplink_kbit) == ("fast", 64),
@@ -163,6 +171,16 @@ LIMITS = [
     Limit(
         lambda case: case.event in STARTS and case.affected >= 8 and case.uplink_kbit == 64,
         "a mass start needs a faster uplink than 64 kbit/s",
+    ),
+    # With a faster uplink, such a join must still converge.
+    Limit(
+        lambda case: (
+            case.event in STARTS
+            and case.joins_through_device
+            and case.members_max > 0
+            and case.uplink_kbit == 64
+        ),
+        "an agent needs another seed than a full device",
     ),
 ]
 
