@@ -39,15 +39,24 @@ const RETRIES_PER_RTT: u32 = 10;
 const EVENT_SETTLE_PERIODS: u32 = 30;
 const VALUE_SETTLE_PERIODS: u32 = 2;
 
+#[derive(Clone, Copy)]
+enum Phase {
+    Idle,
+    Running {
+        /// When to contact the next batch of peers.
+        due: Instant,
+        /// When to give up.
+        deadline: Instant,
+    },
+    /// The flush has succeeded or timed out, and [`Flush::finish`] has not been called yet.
+    Ended,
+}
+
 /// The progress of delivering this node's events and metadata to all peers before a leave.
 pub(crate) struct Flush<I: Identity> {
     /// Whether this node is meant to join a cluster.
     pub(crate) expects_peers: bool,
-    /// When to give up; `None` unless a flush was started and not finished.
-    deadline: Option<Instant>,
-    /// When to contact the next batch of peers; [`Instant::MAX`] once the flush has succeeded or
-    /// timed out.
-    due: Instant,
+    phase: Phase,
     /// The digests of the events and metadata that each peer has acknowledged, by the peer's
     /// address and generation.
     acks: BTreeMap<(I::Addr, u64), BTreeSet<u32>>,
@@ -62,8 +71,7 @@ impl<I: Identity> Flush<I> {
     pub(crate) const fn new(expects_peers: bool) -> Self {
         Self {
             expects_peers,
-            deadline: None,
-            due: Instant::MAX,
+            phase: Phase::Idle,
             acks: BTreeMap::new(),
             waiting: BTreeSet::new(),
             queue: Vec::new(),
@@ -71,11 +79,14 @@ impl<I: Identity> Flush<I> {
     }
 
     pub(crate) const fn is_started(&self) -> bool {
-        self.deadline.is_some()
+        !matches!(self.phase, Phase::Idle)
     }
 
     pub(crate) const fn due(&self) -> Instant {
-        self.due
+        match self.phase {
+            Phase::Running { due, .. } => due,
+            Phase::Idle | Phase::Ended => Instant::MAX,
+        }
     }
 
     /// Starts a flush of the local items that peers have not known for many probe `period`s yet.
@@ -86,7 +97,7 @@ impl<I: Identity> Flush<I> {
         period: Duration,
         replica: &mut Replica<I>,
     ) {
-        self.deadline = Some(deadline);
+        self.phase = Phase::Running { due: now, deadline };
         replica.local_items.retain(|key, seen| {
             let periods = if is_event(*key) {
                 EVENT_SETTLE_PERIODS
@@ -97,10 +108,10 @@ impl<I: Identity> Flush<I> {
         });
     }
 
-    pub(crate) fn limit_deadline(&mut self, deadline: Instant) {
-        self.deadline = self.deadline.min(Some(deadline));
-        if self.due != Instant::MAX {
-            self.due = self.due.min(deadline);
+    pub(crate) fn limit_deadline(&mut self, limit: Instant) {
+        if let Phase::Running { due, deadline } = &mut self.phase {
+            *due = limit.min(*due);
+            *deadline = limit.min(*deadline);
         }
     }
 
@@ -118,7 +129,7 @@ impl<I: Identity> Flush<I> {
             metadata: replica.local_items.contains_key(&replica.local_key),
             peers: lagging.count(),
         };
-        let is_incomplete = error.peers > 0 || error.events > 0 && flush.is_stranded(foca);
+        let is_incomplete = error.peers > 0 || (error.events > 0 && flush.is_stranded(foca));
         if flush.is_started() && is_incomplete {
             Err(error)
         } else {
@@ -136,6 +147,10 @@ impl<I: Identity> Flush<I> {
         outbox: &mut Outbox<I>,
         foca: &mut Foca<I, C, B>,
     ) {
+        let Phase::Running { deadline, .. } = self.phase else {
+            return;
+        };
+
         // Each pass covers the peers that have not acknowledged everything yet.
         if self.queue.is_empty() {
             let lagging = peers(foca).filter(|id| self.lags(id, replica, events));
@@ -149,10 +164,9 @@ impl<I: Identity> Flush<I> {
             && !foca.has_agreed();
         let is_done = self.queue.is_empty()
             && (unflushed_events(replica, events) == 0
-                || !may_miss_peers && !self.is_stranded(foca));
-        let deadline = self.deadline.unwrap_or(now);
+                || (!may_miss_peers && !self.is_stranded(foca)));
         if is_done || now >= deadline || matches!(foca.status(), Status::Left | Status::Defunct) {
-            self.due = Instant::MAX;
+            self.phase = Phase::Ended;
             return;
         }
 
@@ -172,7 +186,8 @@ impl<I: Identity> Flush<I> {
         } else {
             BATCH_INTERVAL
         };
-        self.due = deadline.min(now + pause);
+        let due = deadline.min(now + pause);
+        self.phase = Phase::Running { due, deadline };
     }
 
     /// Announces the local events and metadata that a peer has not acknowledged, and requests an
@@ -224,9 +239,12 @@ impl<I: Identity> Flush<I> {
     /// Stops waiting for a peer that has departed, or has acknowledged all events and metadata. If
     /// it was the only peer left, the flush takes its next step immediately.
     pub(crate) fn release(&mut self, now: Instant, addr: &I::Addr) {
-        if self.waiting.remove(addr) && self.waiting.is_empty() && self.due != Instant::MAX {
+        if self.waiting.remove(addr)
+            && self.waiting.is_empty()
+            && let Phase::Running { due, .. } = &mut self.phase
+        {
             self.queue.clear();
-            self.due = now;
+            *due = now;
         }
     }
 
