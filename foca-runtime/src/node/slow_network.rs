@@ -23,7 +23,9 @@ pub(super) struct SlowNetwork {
 impl SlowNetwork {
     pub(super) fn on_sample(&mut self, now: Instant, rtt: Duration, config: &Config) {
         self.samples += 1;
-        self.late.extend((rtt > config.probe_rtt).then_some(rtt));
+        if rtt > config.probe_rtt {
+            self.late.push(rtt);
+        }
         if self.late.len() == LATE_MIN && self.log.admit(now) {
             self.late.sort_unstable();
             // Neither the longest, which may be a pause, nor the median, which may be a nearer region.

@@ -145,7 +145,7 @@ impl Bar {
         let style = ProgressStyle::with_template(
             "{prefix} {msg}\n  [{bar:30}] {pos}/{len} {elapsed} + {eta}",
         );
-        Self(style.map_or_else(|_| bar.clone(), |style| bar.clone().with_style(style)))
+        Self(bar.with_style(style.expect("a valid template")))
     }
 }
 

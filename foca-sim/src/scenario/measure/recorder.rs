@@ -253,11 +253,10 @@ impl Recorder {
 
     fn note_newcomer(&mut self, at: Instant) {
         let seconds = at.duration_since(self.newest_started).as_secs_f64();
-        let [knows_all, is_known_by_all] = self.views.join_state(self.newest_member);
-        if knows_all {
+        if self.views.knows_all(self.newest_member) {
             self.newcomer.knows_all_seconds.get_or_insert(seconds);
         }
-        if is_known_by_all {
+        if self.views.is_known_by_all(self.newest_member) {
             self.newcomer.known_by_all_seconds.get_or_insert(seconds);
         }
     }

@@ -94,14 +94,20 @@ impl Views {
             && self.known == self.running * self.running.saturating_sub(1)
     }
 
-    /// Returns two flags: whether member `n` lists all running peers, and whether all running peers
-    /// list member `n`.
-    pub(in crate::scenario) fn join_state(&self, n: usize) -> [bool; 2] {
-        let others = || (0..self.nodes).filter(|other| *other != n && self.is_running(*other));
-        [
-            others().all(|other| self.listed(n, other).is_some()),
-            others().all(|other| self.listed(other, n).is_some()),
-        ]
+    /// Returns whether member `n` lists all running peers.
+    pub(in crate::scenario) fn knows_all(&self, n: usize) -> bool {
+        self.running_peers(n)
+            .all(|peer| self.listed(n, peer).is_some())
+    }
+
+    /// Returns whether all running peers list member `n`.
+    pub(in crate::scenario) fn is_known_by_all(&self, n: usize) -> bool {
+        self.running_peers(n)
+            .all(|peer| self.listed(peer, n).is_some())
+    }
+
+    fn running_peers(&self, n: usize) -> impl Iterator<Item = usize> {
+        (0..self.nodes).filter(move |peer| *peer != n && self.is_running(*peer))
     }
 
     /// Returns the fraction of ordered pairs of running members in which the first lists the
@@ -182,9 +188,10 @@ mod tests {
         for (observer, subject) in [(0, 2), (1, 2), (2, 0)] {
             views.set(observer, subject, Some(0));
         }
-        assert_eq!(views.join_state(2), [false, true], "2 does not list 1");
+        assert!(!views.knows_all(2), "2 does not list 1");
+        assert!(views.is_known_by_all(2));
         views.stop(1);
-        assert_eq!(views.join_state(2), [true, true]);
+        assert!(views.knows_all(2) && views.is_known_by_all(2));
         assert_eq!((views.completeness(), views.wrong()), (1.0, 1));
         assert!(!views.are_complete(), "0 still lists 1");
         assert!(!views.are_complete_by_address(), "0 still lists 1");
