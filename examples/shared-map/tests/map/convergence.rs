@@ -309,7 +309,7 @@ fn run(seed: u64, variant: Variant) -> Result<u32, String> {
 }
 
 fn seeds() -> impl Iterator<Item = u64> {
-    let count = std::env::var("MAP_SEEDS").or_else(|_| std::env::var("FOCA_SEEDS"));
+    let count = std::env::var("FOCA_SEEDS");
     0..count.map_or(3, |count| count.parse().expect("a number of seeds"))
 }
 

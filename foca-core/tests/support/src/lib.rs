@@ -329,8 +329,8 @@ impl Identity for NamedId {
     }
 }
 
-/// Returns how many seeds a random test tries: `FOCA_SEEDS`, or its older name `LOAD_SEEDS`.
+/// Returns how many seeds a random test tries: `FOCA_SEEDS`, or `default`.
 pub fn seed_count(default: u32) -> u32 {
-    let count = std::env::var("LOAD_SEEDS").or_else(|_| std::env::var("FOCA_SEEDS"));
+    let count = std::env::var("FOCA_SEEDS");
     count.map_or(default, |count| count.parse().expect("a number of seeds"))
 }
