@@ -90,7 +90,7 @@ proptest! {
     ) {
         for config in both_wires() {
             let one = view(&config, &ordered);
-let other = view(&config, &shuffled);
+            let other = view(&config, &shuffled);
             prop_assert_eq!(settled(config.rules, &one), settled(config.rules, &other));
         }
     }
@@ -100,7 +100,7 @@ let other = view(&config, &shuffled);
     fn merging_is_associative(a in records(), b in records(), c in records()) {
         for config in both_wires() {
             let ab = view(&config, a.iter().chain(&b));
-let bc = view(&config, b.iter().chain(&c));
+            let bc = view(&config, b.iter().chain(&c));
             let left = view(&config, ab.iter().chain(&c));
             let right = view(&config, a.iter().chain(&bc));
             prop_assert_eq!(settled(config.rules, &left), settled(config.rules, &right));

@@ -57,7 +57,7 @@ fn outdated_sender_gets_turn_undead() {
             incarnation: 4,
             state: Alive,
         };
-        for (from, suspicion) in [(id(1), member(1, 5, Down)), (id_gen(2, 2), known)] {
+        for (from, record) in [(id(1), member(1, 5, Down)), (id_gen(2, 2), known)] {
             let mut node = node_with_members(config.clone(), [member(1, 5, Down), known]);
             let updates = [
                 member(2, 9, Down),
@@ -74,7 +74,7 @@ fn outdated_sender_gets_turn_undead() {
             assert_eq!((to, turn_undead.header.dst), (&from.addr, from));
             assert_eq!(turn_undead.header.message, Message::TurnUndead { echo: 0 });
             match config.wire {
-                Wire::Native => assert_eq!(turn_undead.members, [suspicion]),
+                Wire::Native => assert_eq!(turn_undead.members, [record]),
                 Wire::Foca2 => assert_eq!(turn_undead.members, [], "foca 2 peers expect no record"),
             }
             assert_eq!(node.all_members().count(), 2);
@@ -91,15 +91,15 @@ fn outdated_sender_gets_turn_undead() {
 fn turn_undead_carries_incarnation() {
     for config in both_wires() {
         let mut node = node(addr(0), config, 1);
-        let suspicion = Member {
+        let record = Member {
             id: addr(1),
             incarnation: 5,
             state: Down,
         };
-        node.restore(NOW, [suspicion]);
+        node.restore(NOW, [record]);
         let ping = packet(addr(1), addr(0), Message::Ping { number: 1 });
         let sent = exchange(&mut node, NOW, &ping);
-        assert_eq!(sent[0].1.members, [suspicion]);
+        assert_eq!(sent[0].1.members, [record]);
     }
 }
 
@@ -161,10 +161,10 @@ fn turn_undead_of_down_member_counts() {
             Rules::Foca2 => Config::simple().foca2(),
             Rules::Native => Config::simple(),
         };
-        let suspicions = (rules == Rules::Native).then_some(member(0, 0, Down));
+        let record = (rules == Rules::Native).then_some(member(0, 0, Down));
         let mut node = node_with_members(config, [member(1, 5, Down), member(2, 0, Alive)]);
         let turn_undead = packet(id(1), id(0), Message::TurnUndead { echo: 0 });
-        let sent = exchange(&mut node, NOW, &turn_undead.members(suspicions));
+        let sent = exchange(&mut node, NOW, &turn_undead.members(record));
         assert_eq!(node.identity(), &local);
         assert_eq!(node.incarnation(), u32::from(rules == Rules::Native));
         assert_eq!(node.member(&addr(1)), Some(&member(1, 5, Down)));

@@ -307,7 +307,7 @@ proptest! {
     ) {
         for config in configs() {
             let mut node = victim(&config);
-let mut now = Instant::ZERO;
+            let mut now = Instant::ZERO;
             for mutation in &mutations {
                 now = now + millis(mutation.after_ms);
                 let _ = node.handle_datagram(now, &mutation.datagram(config.wire));
