@@ -46,18 +46,6 @@ fn main() -> ExitCode {
     }
 }
 
-/// Removes the last two columns of a table that has goals, because the manual gives only results.
-fn without_goals(text: &str) -> String {
-    let has_goals = text.contains("| goal |  |");
-    let lines = text
-        .lines()
-        .map(|line| match line.rmatch_indices('|').nth(2) {
-            Some((end, _)) if has_goals => &line[..=end],
-            _ => line,
-        });
-    lines.collect::<Vec<_>>().join("\n")
-}
-
 fn run(options: &Options) -> Result<(), String> {
     let is_wanted = |section: &&Section| options.only.is_empty() || options.only.contains(section);
     let sections: Vec<_> = Section::value_variants().iter().filter(is_wanted).collect();
@@ -82,7 +70,7 @@ fn run(options: &Options) -> Result<(), String> {
         };
         println!("{text}\n");
         if let Some(path) = &options.write {
-            let document = insert(&read(path)?, *section, &without_goals(&text))?;
+            let document = insert(&read(path)?, *section, &text)?;
             std::fs::write(path, document)
                 .map_err(|error| format!("{}: {error}", path.display()))?;
         }
@@ -92,11 +80,4 @@ fn run(options: &Options) -> Result<(), String> {
 
 fn read(path: &PathBuf) -> Result<String, String> {
     std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
-}
-
-#[test]
-fn goals_are_not_written() {
-    let table = "Measured\n\n| N | goal |  |\n|---|---:|---:|\n| 1 | 2 | met |";
-    assert_eq!(without_goals(table), "Measured\n\n| N |\n|---|\n| 1 |");
-    assert_eq!(without_goals("| a | b | c |"), "| a | b | c |");
 }

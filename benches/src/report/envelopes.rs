@@ -3,14 +3,11 @@
 
 use super::Effort;
 use super::sampler::time_interleaved;
-use super::table::{Table, digits, factor, judge, thousands, time};
+use super::table::{Table, digits, factor, thousands, time};
 use crate::workload::{EnvelopeKind, EnvelopeWorkload, Operation, Workload};
 
 /// Payload sizes in bytes: a `Ping` and a full datagram.
 const PAYLOADS: [usize; 2] = [64, 1_200];
-
-/// Target time in seconds to encrypt or decrypt a datagram with the smaller of the two payloads.
-const GOAL: f64 = 2.5e-6;
 
 pub(super) fn section(effort: Effort) -> String {
     let mut table = Table::new([
@@ -19,8 +16,6 @@ pub(super) fn section(effort: Effort) -> String {
         "checksum",
         "sealed",
         "sealed / checksum",
-        "goal",
-        "",
     ]);
 
     for payload in PAYLOADS {
@@ -33,18 +28,12 @@ pub(super) fn section(effort: Effort) -> String {
             let checked = medians[0];
             let sealed = medians[1];
 
-            // Only the first payload size has a goal.
-            let goal = format!("at most {} µs", digits(GOAL * 1e6));
-            let goal = (payload == PAYLOADS[0]).then_some((goal, Some(sealed <= GOAL)));
-            let [goal, met] = judge(goal);
             table.row([
                 name.to_owned(),
                 format!("{} B", thousands(payload as u64)),
                 time(checked),
                 time(sealed),
                 factor(sealed / checked),
-                goal,
-                met,
             ]);
         }
     }

@@ -2,7 +2,7 @@
 
 use foca_core_support::counting::measure;
 
-use super::table::{Table, digits, judge, thousands};
+use super::table::{Table, digits, thousands};
 use super::{Effort, Rows};
 use crate::Implementation;
 use crate::bench_node::{BenchNode, Message, Mode};
@@ -69,36 +69,28 @@ pub(super) fn heap_section(effort: Effort) -> String {
     ];
 
     let exactly = |bytes: f64| format!("{bytes:.1}");
-    let row = |what: &str, figure: fn(&Footprint) -> f64, goal| {
+    let row = |what: &str, figure: fn(&Footprint) -> f64| {
         let name = format!("{what}, N={}", thousands(members as u64));
         let figures = figures.each_ref().map(figure);
-        cells(&[name], figures.map(exactly), figures[0], goal)
+        cells(&[name], figures.map(exactly))
     };
 
     let mut table = table(&["bytes of heap per member"]);
-    table.row(row(
-        "quiet, added one by one",
-        |footprint| footprint.one_by_one,
-        96.0,
-    ));
-    table.row(row(
-        "quiet, restored at once",
-        |footprint| footprint.quiet,
-        96.0,
-    ));
+    table.row(row("quiet, added one by one", |footprint| {
+        footprint.one_by_one
+    }));
+    table.row(row("quiet, restored at once", |footprint| footprint.quiet));
 
     let name = format!("quiet, one by one, worst of all N from {MEMBERS_MIN} on");
     let worst = figures.each_ref().map(|footprint| {
         let (bytes, members) = footprint.worst;
         format!("{} (N={})", exactly(bytes), thousands(members as u64))
     });
-    table.row(cells(&[name], worst, figures[0].worst.0, 140.0));
+    table.row(cells(&[name], worst));
 
-    table.row(row(
-        "all in the backlog, merged at once",
-        |footprint| footprint.backlog,
-        180.0,
-    ));
+    table.row(row("all in the backlog, merged at once", |footprint| {
+        footprint.backlog
+    }));
     table.finish()
 }
 
@@ -125,20 +117,16 @@ const NAMED_MEMBERS: usize = 10_000;
 /// whose addresses are strings.
 const SENDERS: usize = 50;
 
-/// Number of unavoidable allocations per `Ping` when addresses are strings: one to decode the
-/// source and one to decode the destination.
-const NAMED_IDS: f64 = 2.0;
-
 pub(super) fn allocations_section(effort: Effort, rows: &Rows) -> String {
     let mut table = table(&["allocations per run", "N"]);
-    let mut row = |name: &str, members: usize, figures: [f64; 3], goal| {
+    let mut row = |name: &str, members: usize, figures: [f64; 3]| {
         let names = [name.to_owned(), thousands(members as u64)];
-        table.row(cells(&names, figures.map(digits), figures[0], goal));
+        table.row(cells(&names, figures.map(digits)));
     };
     for work in ROWS.into_iter().filter(|work| rows.matches(*work)) {
         eprintln!("allocations: {}", work.as_str());
         let figures = Implementation::FOCA.map(|implementation| allocations(work, implementation));
-        row(work.as_str(), MEMBERS, figures, 0.0);
+        row(work.as_str(), MEMBERS, figures);
     }
     if rows.matches(Work::Ping) {
         eprintln!("allocations: addresses that are strings");
@@ -149,7 +137,7 @@ pub(super) fn allocations_section(effort: Effort, rows: &Rows) -> String {
             named_ping_allocations::<Published<_>>(Implementation::Published, members),
         ];
         let name = "`Ping` to `Ack`, addresses are `String`s";
-        row(name, members, figures, NAMED_IDS);
+        row(name, members, figures);
     }
     table.finish()
 }
@@ -185,14 +173,12 @@ fn named_ping_allocations<P: BenchNode<StringId>>(
     heap.allocations as f64 / pings.len() as f64
 }
 
-/// Creates a table with the given leading columns, one column per `foca` implementation, and two
-/// columns for the performance target and whether it was met.
+/// Creates a table with the given leading columns, and one column per `foca` implementation.
 fn table(headers: &[&str]) -> Table {
     let figures = Implementation::FOCA.map(Implementation::as_str);
-    Table::new([headers, &figures, &["goal", ""]].concat())
+    Table::new([headers, &figures].concat())
 }
 
-fn cells(names: &[String], figures: [String; 3], ours: f64, goal: f64) -> Vec<String> {
-    let judged = judge([(format!("at most {}", digits(goal)), Some(ours <= goal))]);
-    [names, &figures, &judged].concat()
+fn cells(names: &[String], figures: [String; 3]) -> Vec<String> {
+    [names, &figures].concat()
 }

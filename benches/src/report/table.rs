@@ -31,19 +31,6 @@ impl Table {
     }
 }
 
-/// Returns two table cells: the performance targets of a benchmark case, and whether each was met.
-/// A result of `None` means that the target was not measured.
-pub(super) fn judge(goals: impl IntoIterator<Item = (String, Option<bool>)>) -> [String; 2] {
-    let word = |is_met| match is_met {
-        Some(true) => "met",
-        Some(false) => "**missed**",
-        None => "–",
-    };
-    let judged = goals.into_iter().map(|(goal, is_met)| (goal, word(is_met)));
-    let (goals, words): (Vec<_>, Vec<_>) = judged.unzip();
-    [goals.join("; "), words.join("; ")]
-}
-
 /// Formats seconds with three significant digits and a suitable unit.
 pub(super) fn time(seconds: f64) -> String {
     let (value, unit) = match seconds {
