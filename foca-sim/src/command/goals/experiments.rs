@@ -20,68 +20,39 @@ pub(super) struct Target {
     pub(super) figure: &'static str,
     /// Upper limit that the measured value must meet, or `None` if the value is only reported.
     pub(super) goal: Option<f64>,
-    /// Reference value for foca 2.0.0 with `Config::new_lan`, measured with a different test
-    /// harness. Empty if not measured.
-    pub(super) published: &'static str,
     pub(super) measure: fn(&Runs) -> Option<f64>,
 }
 
-const fn target(
-    figure: &'static str,
-    goal: f64,
-    published: &'static str,
-    measure: fn(&Runs) -> Option<f64>,
-) -> Target {
+const fn target(figure: &'static str, goal: f64, measure: fn(&Runs) -> Option<f64>) -> Target {
     Target {
         figure,
         goal: Some(goal),
-        published,
         measure,
     }
 }
 
-const fn info(
-    figure: &'static str,
-    published: &'static str,
-    measure: fn(&Runs) -> Option<f64>,
-) -> Target {
+const fn info(figure: &'static str, measure: fn(&Runs) -> Option<f64>) -> Target {
     Target {
         figure,
         goal: None,
-        published,
         measure,
     }
 }
 
 /// Returns the performance targets for detecting one crash. `first_goals` holds the limits on the
-/// median and the 99th percentile of the seconds until the first peer detects the crash. The
-/// `*_published` arguments are the medians of foca 2.0.0, for comparison.
-const fn crash(
-    first_goals: (f64, f64),
-    first_published: &'static str,
-    informed_published: &'static str,
-    informed_goal: f64,
-) -> [Target; 4] {
+/// median and the 99th percentile of the seconds until the first peer detects the crash.
+const fn crash(first_goals: (f64, f64), informed_goal: f64) -> [Target; 4] {
     [
-        target(
-            "first Down, median, s",
-            first_goals.0,
-            first_published,
-            |runs| first(runs, median),
-        ),
-        target(
-            "first Down, 99th percentile, s",
-            first_goals.1,
-            "",
-            |runs| first(runs, p99),
-        ),
-        target(
-            "all informed, median, s",
-            informed_goal,
-            informed_published,
-            |runs| informed(runs, median),
-        ),
-        target("all informed, 99th percentile, s", 8.0, "", |runs| {
+        target("first Down, median, s", first_goals.0, |runs| {
+            first(runs, median)
+        }),
+        target("first Down, 99th percentile, s", first_goals.1, |runs| {
+            first(runs, p99)
+        }),
+        target("all informed, median, s", informed_goal, |runs| {
+            informed(runs, median)
+        }),
+        target("all informed, 99th percentile, s", 8.0, |runs| {
             informed(runs, p99)
         }),
     ]
@@ -91,13 +62,8 @@ const fn crash(
 /// number of false Down declarations per run.
 const fn no_crashes(declarations_goal: f64) -> [Target; 2] {
     [
-        target(
-            "false declarations, mean",
-            declarations_goal,
-            "",
-            declarations,
-        ),
-        target("identity changes, mean", 0.0, "", changes),
+        target("false declarations, mean", declarations_goal, declarations),
+        target("identity changes, mean", 0.0, changes),
     ]
 }
 
@@ -116,8 +82,8 @@ macro_rules! experiments {
 
 // The reference cluster sizes come first, then the `size-*` variants.
 experiments! {
-    "crash-128": "crash", &["nodes=128"], 200, &crash((3.5, 7.5), "10.2", "10.9", 4.5);
-    "crash-1000": "crash", &["nodes=1000"], 40, &crash((4.0, 8.0), "13.8", "14.6", 5.0);
+    "crash-128": "crash", &["nodes=128"], 200, &crash((3.5, 7.5), 4.5);
+    "crash-1000": "crash", &["nodes=1000"], 40, &crash((4.0, 8.0), 5.0);
     "killed-process-10": "killed-process", &["nodes=10"], 200, KILLED;
     "killed-process-50": "killed-process", &["nodes=50"], 200, KILLED;
     "blocked-32-of-128": "blocked", &[], 40, BLOCKED;
@@ -128,7 +94,7 @@ experiments! {
     "isolated-one-180s": "isolated-one", &[], 20, ISOLATED_ONE;
     "total-isolation-5": "total-isolation", &[], 20, TOTAL_ISOLATION;
     "rolling-restart-128": "rolling-restart", &[], 10, ROLLING_RESTART;
-    "quiet-128": "quiet", &[], 5, &quiet("85");
+    "quiet-128": "quiet", &[], 5, QUIET;
     "slow-100ms-8-of-128": "slow-100ms", &[], 20, SLOW;
     "slow-150ms-1-of-100": "slow-100ms", SLOW_ONE, 20, SLOW;
     "slow-crashes": "slow-crashes", &[], 20, SLOW_CRASHES;
@@ -146,10 +112,10 @@ experiments! {
     "bootstrap-100-loss-2": "bootstrap", &["nodes=100", LOSS_2], 3, &bootstrap(None);
     "bootstrap-1000": "bootstrap", &["nodes=1000"], 3, &bootstrap(Some(1.0));
     "bootstrap-1000-loss-2": "bootstrap", &["nodes=1000", LOSS_2], 3, &bootstrap(Some(2.0));
-    "quiet-1000": "quiet", &["nodes=1000"], 1, &quiet("89");
-    "size-3-crash": "crash", &["nodes=3"], 40, &crash((4.0, 8.0), "", "", 4.5);
-    "size-10-crash": "crash", &["nodes=10"], 40, &crash((4.0, 8.0), "", "", 4.5);
-    "size-32-crash": "crash", &["nodes=32"], 40, &crash((4.0, 8.0), "", "", 4.5);
+    "quiet-1000": "quiet", &["nodes=1000"], 1, QUIET;
+    "size-3-crash": "crash", &["nodes=3"], 40, &crash((4.0, 8.0), 4.5);
+    "size-10-crash": "crash", &["nodes=10"], 40, &crash((4.0, 8.0), 4.5);
+    "size-32-crash": "crash", &["nodes=32"], 40, &crash((4.0, 8.0), 4.5);
     "size-3-blocked-1": "blocked", &["nodes=3", ONE], 20, &no_crashes(0.05);
     "size-10-blocked-3": "blocked", &["nodes=10", THREE], 20, &no_crashes(0.05);
     "size-32-blocked-8": "blocked", &["nodes=32", EIGHT], 20, &no_crashes(0.05);
@@ -167,89 +133,81 @@ const MANY: &str = "faults.block.members={ count = 250 }";
 
 /// Targets for a killed process whose host responds with ICMP port unreachable.
 const KILLED: &[Target] = &[
-    target("all informed, median, s", 1.8, "", |runs| {
+    target("all informed, median, s", 1.8, |runs| {
         informed(runs, median)
     }),
-    target("all informed, longest, s", 4.0, "", |runs| {
+    target("all informed, longest, s", 4.0, |runs| {
         informed(runs, longest)
     }),
 ];
 
 const BLOCKED: &[Target] = &[
-    target("false declarations, mean", 0.05, "", declarations),
-    info("false Downs at healthy members, mean", "66", |runs| {
+    target("false declarations, mean", 0.05, declarations),
+    info("false Downs at healthy members, mean", |runs| {
         mean(runs, |run| run.tallies.downs_false_at_healthy as f64)
     }),
-    info("false Downs at all members, mean", "88", downs),
-    info("somebody wrongly held down, s, mean", "", wrongly_down),
-    target("identity changes, mean", 0.0, "454", changes),
-    info("bytes per node and second", "2636", bytes),
+    info("false Downs at all members, mean", downs),
+    info("somebody wrongly held down, s, mean", wrongly_down),
+    target("identity changes, mean", 0.0, changes),
+    info("bytes per node and second", bytes),
 ];
 
 const LOSS_10: &[Target] = &[
-    target("false Downs, mean", 0.0, "42", downs),
-    info("false declarations, mean", "", declarations),
-    target("identity changes, mean", 0.0, "230", changes),
-    target("bytes per node and second", 300.0, "497", bytes),
+    target("false Downs, mean", 0.0, downs),
+    info("false declarations, mean", declarations),
+    target("identity changes, mean", 0.0, changes),
+    target("bytes per node and second", 300.0, bytes),
 ];
 
 const LOSS_25: &[Target] = &[
-    target("false declarations, mean", 1.0, "", declarations),
-    info("false Downs, mean", "3342", downs),
-    info("somebody wrongly held down, s, mean", "", wrongly_down),
-    target("identity changes, mean", 0.0, "1461", changes),
-    info("bytes per node and second", "2411", bytes),
+    target("false declarations, mean", 1.0, declarations),
+    info("false Downs, mean", downs),
+    info("somebody wrongly held down, s, mean", wrongly_down),
+    target("identity changes, mean", 0.0, changes),
+    info("bytes per node and second", bytes),
 ];
 
 const PARTITION: &[Target] = &[
-    target("heal until all know all, median, s", 10.0, "97", |runs| {
+    target("heal until all know all, median, s", 10.0, |runs| {
         listed(runs, median)
     }),
-    target("heal until all know all, longest, s", 10.0, "152", |runs| {
+    target("heal until all know all, longest, s", 10.0, |runs| {
         listed(runs, longest)
     }),
-    info("all views right, median, s", "", |runs| {
-        converged(runs, median)
-    }),
-    target("identity changes, mean", 0.0, "128", changes),
+    info("all views right, median, s", |runs| converged(runs, median)),
+    target("identity changes, mean", 0.0, changes),
 ];
 
 const ISOLATED_ONE: &[Target] = &[
-    target("healthy members renewed, most", 0.0, "127", |runs| {
+    target("healthy members renewed, most", 0.0, |runs| {
         let renewed = runs.iter().map(|run| run.tallies.healthy_members_renewed);
         Some(renewed.max()? as f64)
     }),
-    info("heal until all know all, longest, s", "", |runs| {
+    info("heal until all know all, longest, s", |runs| {
         listed(runs, longest)
     }),
-    info("false declarations, mean", "", declarations),
+    info("false declarations, mean", declarations),
 ];
 
 const TOTAL_ISOLATION: &[Target] = &[
-    target(
-        "heal until all know all, median, s",
-        10.0,
-        "never",
-        |runs| listed(runs, median),
-    ),
-    target(
-        "heal until all know all, longest, s",
-        10.0,
-        "never",
-        |runs| listed(runs, longest),
-    ),
+    target("heal until all know all, median, s", 10.0, |runs| {
+        listed(runs, median)
+    }),
+    target("heal until all know all, longest, s", 10.0, |runs| {
+        listed(runs, longest)
+    }),
 ];
 
 const ROLLING_RESTART: &[Target] = &[
-    target("Downs of running processes, mean", 0.0, "2519", |runs| {
+    target("Downs of running processes, mean", 0.0, |runs| {
         mean(runs, |run| {
             (run.tallies.downs_of_earlier_lives + run.tallies.downs_false) as f64
         })
     }),
-    info("Downs of whoever said goodbye, mean", "", |runs| {
+    info("Downs of whoever said goodbye, mean", |runs| {
         mean(runs, |run| run.tallies.downs_of_departed as f64)
     }),
-    info("goodbyes heard after the return, mean", "", |runs| {
+    info("goodbyes heard after the return, mean", |runs| {
         mean(runs, |run| run.tallies.goodbyes_heard_late as f64)
     }),
 ];
@@ -263,76 +221,70 @@ const SLOW_ONE: &[&str] = &[
 ];
 
 const SLOW: &[Target] = &[
-    target("false declarations, mean", 0.0, "", declarations),
-    target("somebody wrongly held down, s, mean", 0.0, "", wrongly_down),
-    target("bytes per node and second", 100.0, "", bytes),
+    target("false declarations, mean", 0.0, declarations),
+    target("somebody wrongly held down, s, mean", 0.0, wrongly_down),
+    target("bytes per node and second", 100.0, bytes),
 ];
 
 const SLOW_CRASHES: &[Target] = &[
-    target("false declarations, mean", 130.0, "", declarations),
-    target("by healthy members, mean", 11.0, "", |runs| {
+    target("false declarations, mean", 130.0, declarations),
+    target("by healthy members, mean", 11.0, |runs| {
         mean(runs, |run| run.tallies.declarations_false_by_healthy as f64)
     }),
-    target("bytes per node and second", 451.0, "", bytes),
-    target("crashes never declared, all runs", 0.0, "", |runs| {
+    target("bytes per node and second", 451.0, bytes),
+    target("crashes never declared, all runs", 0.0, |runs| {
         Some(never_declared(runs) as f64)
     }),
 ];
 
 const STARVED: &[Target] = &[
-    target("false declarations, mean", 0.0, "", declarations),
-    info("bytes per node and second", "", bytes),
+    target("false declarations, mean", 0.0, declarations),
+    info("bytes per node and second", bytes),
 ];
 
 const ROLLING_CRASH_RESTART: &[Target] = &[
-    target("Downs of the present life, mean", 0.0, "", downs),
+    target("Downs of the present life, mean", 0.0, downs),
     target(
         "Downs of the earlier life after the return, mean",
         0.0,
-        "",
         |runs| mean(runs, |run| run.tallies.downs_of_earlier_lives as f64),
     ),
-    target("bytes per node and second", 441.0, "", bytes),
+    target("bytes per node and second", 441.0, bytes),
 ];
 
 /// Returns the performance targets for detecting crashes that happen while other members are
 /// degraded.
 const fn crashes_among(bytes_goal: f64) -> [Target; 4] {
     [
-        info("first Down, median, s", "", |runs| first(runs, median)),
-        target("first Down, 99th percentile, s", 10.0, "", |runs| {
+        info("first Down, median, s", |runs| first(runs, median)),
+        target("first Down, 99th percentile, s", 10.0, |runs| {
             first(runs, p99)
         }),
-        info("false declarations, mean", "", declarations),
-        target("bytes per node and second", bytes_goal, "", bytes),
+        info("false declarations, mean", declarations),
+        target("bytes per node and second", bytes_goal, bytes),
     ]
 }
 
-const fn quiet(bytes_published: &'static str) -> [Target; 3] {
-    [
-        target("bytes per node and second", 150.0, bytes_published, bytes),
-        target("messages per node and second", 2.5, "2.1", |runs| {
-            mean(runs, |run| run.messages_per_node_second)
-        }),
-        target("false Downs, mean", 0.0, "0", downs),
-    ]
-}
+const QUIET: &[Target] = &[
+    target("bytes per node and second", 150.0, bytes),
+    target("messages per node and second", 2.5, |runs| {
+        mean(runs, |run| run.messages_per_node_second)
+    }),
+    target("false Downs, mean", 0.0, downs),
+];
 
 /// Returns the performance targets for the median time that a new member takes to join.
 const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target; 2] {
     [
         Target {
             goal: knows_all_goal,
-            ..info("newcomer knows all, median, s", "", |runs| {
+            ..info("newcomer knows all, median, s", |runs| {
                 knows_all(runs, median)
             })
         },
-        target(
-            "all know all again, median, s",
-            all_know_all_goal,
-            "",
-            |runs| listed(runs, median),
-        ),
+        target("all know all again, median, s", all_know_all_goal, |runs| {
+            listed(runs, median)
+        }),
     ]
 }
 
@@ -341,13 +293,10 @@ const AFTER_CRASH: &str = "faults=[{ kind = 'crash', members = { fraction = 0.25
                            { kind = 'join', at = '20s', within = '10s' }]";
 
 const LATE: &[Target] = &[
-    target(
-        "newcomer knows all after 2.5 s or more, %",
-        1.0,
-        "0",
-        |runs| late(runs, |newcomer| newcomer.knows_all_seconds),
-    ),
-    info("all know newcomer after 2.5 s or more, %", "", |runs| {
+    target("newcomer knows all after 2.5 s or more, %", 1.0, |runs| {
+        late(runs, |newcomer| newcomer.knows_all_seconds)
+    }),
+    info("all know newcomer after 2.5 s or more, %", |runs| {
         late(runs, |newcomer| newcomer.known_by_all_seconds)
     }),
 ];
@@ -370,25 +319,23 @@ const fn bootstrap(factor: Option<f64>) -> [Target; 5] {
     [
         Target {
             goal: seconds,
-            ..info("all know all, longest, s", "", |runs| {
-                converged(runs, longest)
-            })
+            ..info("all know all, longest, s", |runs| converged(runs, longest))
         },
-        info("99.9 % of the pairs, longest, s", "", |runs| {
+        info("99.9 % of the pairs, longest, s", |runs| {
             nearly_converged(runs, longest)
         }),
         Target {
             goal: mean,
-            ..info("kB sent, 8-byte identity, mean", "", |runs| {
+            ..info("kB sent, 8-byte identity, mean", |runs| {
                 Some(runs.kilobytes_mean())
             })
         },
         Target {
             goal: busiest,
-            ..info("kB sent, 8-byte identity, busiest", "", |runs| {
+            ..info("kB sent, 8-byte identity, busiest", |runs| {
                 Some(runs.busiest().max)
             })
         },
-        target("false Downs, mean", 0.0, "", downs),
+        target("false Downs, mean", 0.0, downs),
     ]
 }

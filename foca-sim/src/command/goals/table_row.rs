@@ -27,22 +27,13 @@ impl Row {
 
     /// Formats the table cells. Only an experiment's first row shows its name.
     pub(super) fn cells(&self, is_first: bool) -> [String; 6] {
-        let Target {
-            figure,
-            goal,
-            published,
-            ..
-        } = self.target;
+        let Target { figure, goal, .. } = self.target;
         let name = if is_first {
             format!("{} ({})", self.experiment, counted(self.runs, "run"))
         } else {
             String::new()
         };
-        let theirs = match self.theirs {
-            Some(theirs) => show(theirs),
-            None if published.is_empty() => String::new(),
-            None => format!("({published})"),
-        };
+        let theirs = self.theirs.map_or_else(String::new, show);
         let verdict = match self.holds() {
             None => "",
             Some(true) => "holds",
@@ -60,14 +51,14 @@ impl Row {
 
     /// Returns the row as JSON, without rounding.
     pub(super) fn to_json(&self) -> Value {
-        let published = Some(self.target.published).filter(|text| !text.is_empty());
         let mut row = json!({
             "experiment": self.experiment,
             "runs": self.runs,
             "figure": self.target.figure,
             "goal": self.target.goal,
             "ours": self.ours,
-            "published": published,
+            // A released key, which scripts may still read.
+            "published": null,
             "holds": self.holds(),
         });
         if let Some(theirs) = self.theirs {
