@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import re
 import signal
 import sys
 import time
@@ -169,3 +170,27 @@ def test_readme_demo(run: Callable[..., Program]) -> None:
     peer_addr = next(sender for sender in senders if sender != addr)
     peer.send_signal(signal.SIGKILL)
     assert f"{peer_addr} down\n" in seed.stdout
+
+
+def test_readme_demo_joins_the_tutorial(
+    agent: str, run: Callable[..., Program], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    tutorial = (EXAMPLES.parents[1] / "docs/TUTORIAL.md").read_text().replace("\\\n", "")
+    command = re.findall(r"^foca-agent (run .*)", tutorial, re.MULTILINE)[0]
+    assert run(agent, "secret", "secret.txt").wait() == 0
+    seed = run(agent, *re.sub(r":\d+", ":0", command).split())
+    assert seed.stderr is not None
+    addr = next(
+        addr for line in seed.stderr for addr in re.findall(r"listening on ([\d.:]+)", line)
+    )
+
+    readme = (EXAMPLES.parent / "README.md").read_text()
+    code = readme.split("```python\n")[1].split("```")[0]
+    code = code.replace('cluster="demo"', re.findall(r"`(secret=.*?)`", readme)[0])
+    demo = run(sys.executable, "-u", "-c", code, "web", "127.0.0.1:0", addr)
+    assert demo.stdout is not None
+    # The agent has the tag `role=db`, but no handler for the demo's query.
+    assert any(line.startswith(f"{addr} does not respond:") for line in demo.stdout)
+    seed.terminate()
+    assert f"{addr} left\n" in demo.stdout
