@@ -49,7 +49,9 @@ pub struct Leadership {
 ///     node: Handle,
 ///     write: impl AsyncFn(&Leadership) -> Result<(), u64>,
 /// ) -> Result<(), Ended> {
-///     let mut election = node.election(|member| member.tag("role") == "worker").quorum(2);
+///     let mut election = node
+///         .election(|member| member.tag("role") == "worker")
+///         .quorum(2); // More than half of the workers.
 ///     while let Err(stored_token) = write(&election.elected().await?).await {
 ///         election.rejected(stored_token);
 ///     }
