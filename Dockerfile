@@ -3,12 +3,13 @@
 #   docker run --rm -it foca-agent demo
 
 FROM docker.io/library/rust:1-slim-bookworm AS build
-RUN apt-get update && apt-get install -y --no-install-recommends busybox-static
+RUN apt-get update && apt-get install -y --no-install-recommends busybox-static python3
 WORKDIR /src
 COPY . .
 # Linked statically, because the final image has no C library.
 RUN cargo rustc --release --locked --package foca-agent --bin foca-agent -- -C target-feature=+crt-static
 RUN mkdir /out && cp /bin/busybox target/release/foca-agent /out/
+RUN ci/release/notices image >/out/NOTICES.txt
 
 FROM scratch
 COPY --from=build /out/busybox /bin/
@@ -21,6 +22,7 @@ RUN mkdir -p /etc /run/foca /tmp /var/lib/foca \
     && echo 'hosts: files dns' >/etc/nsswitch.conf \
     && echo 'multi on' >/etc/host.conf
 COPY LICENSE /usr/share/doc/foca-agent/
+COPY --from=build /out/NOTICES.txt /usr/share/licenses/foca-agent/
 COPY --from=build /out/foca-agent /usr/local/bin/
 # The control socket goes into RUNTIME_DIRECTORY.
 ENV PATH=/usr/local/bin:/bin RUNTIME_DIRECTORY=/run/foca
