@@ -3,7 +3,7 @@
 
 use super::Effort;
 use super::sampler::time_interleaved;
-use super::table::{Table, digits, factor, thousands, time};
+use super::table::{Table, factor, thousands, time};
 use crate::workload::{EnvelopeKind, EnvelopeWorkload, Operation, Workload};
 
 /// Payload sizes in bytes: a `Ping` and a full datagram.
