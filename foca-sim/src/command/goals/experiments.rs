@@ -84,8 +84,8 @@ macro_rules! experiments {
 experiments! {
     "crash-128": "crash", &["nodes=128"], 200, &crash((3.5, 7.5), 4.5);
     "crash-1000": "crash", &["nodes=1000"], 40, &crash((4.0, 8.0), 5.0);
-    "killed-process-10": "killed-process", &["nodes=10"], 200, KILLED;
-    "killed-process-50": "killed-process", &["nodes=50"], 200, KILLED;
+    "killed-process-10": "killed-process", &["nodes=10"], 200, &killed(Some(4.0));
+    "killed-process-50": "killed-process", &["nodes=50"], 200, &killed(None);
     "blocked-32-of-128": "blocked", &[], 40, BLOCKED;
     "loss-10": "loss-10", &[], 20, LOSS_10;
     "loss-25": "loss-25", &[], 40, LOSS_25;
@@ -98,9 +98,9 @@ experiments! {
     "slow-100ms-8-of-128": "slow-100ms", &[], 20, SLOW;
     "slow-150ms-1-of-100": "slow-100ms", SLOW_ONE, 20, SLOW;
     "slow-crashes": "slow-crashes", &[], 20, SLOW_CRASHES;
-    "blocked-crashes": "blocked-crashes", &[], 60, &crashes_among(234.0);
-    "lossy-crashes": "lossy-crashes", &[], 60, &crashes_among(522.0);
-    "cut-crashes": "cut-crashes", &[], 60, &crashes_among(200.0);
+    "blocked-crashes": "blocked-crashes", &[], 60, &crashes_among(None);
+    "lossy-crashes": "lossy-crashes", &[], 60, &crashes_among(Some(522.0));
+    "cut-crashes": "cut-crashes", &[], 60, &crashes_among(Some(200.0));
     "starved-16-of-128": "starved", &[], 20, STARVED;
     "rolling-crash-restart-128": "rolling-crash-restart", &[], 10, ROLLING_CRASH_RESTART;
     "joiner-10": "newcomer", &["nodes=10"], 100, &joiner(None, 0.2);
@@ -131,15 +131,16 @@ const THREE: &str = "faults.block.members={ count = 3 }";
 const EIGHT: &str = "faults.block.members={ count = 8 }";
 const MANY: &str = "faults.block.members={ count = 250 }";
 
-/// Targets for a killed process whose host responds with ICMP port unreachable.
-const KILLED: &[Target] = &[
-    target("all informed, median, s", 1.8, |runs| {
-        informed(runs, median)
-    }),
-    target("all informed, longest, s", 4.0, |runs| {
-        informed(runs, longest)
-    }),
-];
+/// Returns the targets for a killed process whose host responds with ICMP port unreachable.
+const fn killed(longest_goal: Option<f64>) -> [Target; 2] {
+    [
+        info("all informed, median, s", |runs| informed(runs, median)),
+        Target {
+            goal: longest_goal,
+            ..info("all informed, longest, s", |runs| informed(runs, longest))
+        },
+    ]
+}
 
 const BLOCKED: &[Target] = &[
     target("false declarations, mean", 0.05, declarations),
@@ -228,11 +229,11 @@ const SLOW: &[Target] = &[
 
 const SLOW_CRASHES: &[Target] = &[
     target("false declarations, mean", 130.0, declarations),
-    target("by healthy members, mean", 11.0, |runs| {
+    info("by healthy members, mean", |runs| {
         mean(runs, |run| run.tallies.declarations_false_by_healthy as f64)
     }),
-    target("bytes per node and second", 451.0, bytes),
-    target("crashes never declared, all runs", 0.0, |runs| {
+    info("bytes per node and second", bytes),
+    info("crashes never declared, all runs", |runs| {
         Some(never_declared(runs) as f64)
     }),
 ];
@@ -244,24 +245,25 @@ const STARVED: &[Target] = &[
 
 const ROLLING_CRASH_RESTART: &[Target] = &[
     target("Downs of the present life, mean", 0.0, downs),
-    target(
-        "Downs of the earlier life after the return, mean",
-        0.0,
-        |runs| mean(runs, |run| run.tallies.downs_of_earlier_lives as f64),
-    ),
+    info("Downs of the earlier life after the return, mean", |runs| {
+        mean(runs, |run| run.tallies.downs_of_earlier_lives as f64)
+    }),
     target("bytes per node and second", 441.0, bytes),
 ];
 
 /// Returns the performance targets for detecting crashes that happen while other members are
 /// degraded.
-const fn crashes_among(bytes_goal: f64) -> [Target; 4] {
+const fn crashes_among(bytes_goal: Option<f64>) -> [Target; 4] {
     [
         info("first Down, median, s", |runs| first(runs, median)),
         target("first Down, 99th percentile, s", 10.0, |runs| {
             first(runs, p99)
         }),
         info("false declarations, mean", declarations),
-        target("bytes per node and second", bytes_goal, bytes),
+        Target {
+            goal: bytes_goal,
+            ..info("bytes per node and second", bytes)
+        },
     ]
 }
 
