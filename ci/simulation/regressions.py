@@ -243,9 +243,9 @@ def draw(number: int, agents: int | None) -> Case:
     unlimited = replace(case, uplink_kbit=0, downlink_kbit=0)
     good_lan = replace(unlimited, preset="lan", round_trip_ms=pick([1, 30, 90]), loss_percent=0)
     firewall = pick(["blocked-pair", "seeds-only"]) if agents > 5 else "blocked-pair"
-    blocked = replace(
-        unlimited, firewall=firewall, affected=min(case.affected, 3), joins_through_device=False
-    )
+    blocked = replace(unlimited, firewall=firewall, affected=min(case.affected, 3))
+    # Among full devices, a blocked pair finds each other with only half of all seeds.
+    blocked = replace(blocked, joins_through_device=False, members_max=0)
     busy = replace(good_lan, user_events_per_period=200 // agents, loss_percent=pick([10, 25, 25]))
     fetching = replace(good_lan, affected=1, downlink_kbit=128, peer_tag_bytes=1_000)
     variants = {
