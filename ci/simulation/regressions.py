@@ -138,7 +138,7 @@ RULES = [
         0.2,
         "a short blip between groups must down almost nobody",
     ),
-    # A leader steps down at the second stall that peers notice. This allows for four stalls, each
+    # A leader steps down at a repeated stall that peers notice. This allows for four stalls, each
     # with its handover delay.
     Rule(
         "seconds_without_leader",

@@ -1,8 +1,8 @@
 //! Detection of a node that keeps stalling, and so should not lead.
 //!
 //! Peers give a member more time once it has refuted a suspicion (CHK-11), so they would never
-//! replace it. A stall counts only if it made them suspect this node, because members that stall
-//! together have no better candidate.
+//! replace it. It steps down only after a stall that made them suspect it, because members that
+//! stall together have no better candidate.
 
 use std::time::Duration;
 
@@ -15,27 +15,24 @@ const MEMORY_PERIODS: u32 = 600;
 
 #[derive(Default)]
 pub(crate) struct Stalls {
-    /// The end of the latest stall, until a suspicion is attributed to it.
+    /// The end of the latest stall.
     resumed_at: Option<Instant>,
-    /// When a stall most recently led to a suspicion.
-    suspected_at: Option<Instant>,
+    /// Whether that stall followed another, and has not led to a suspicion yet.
+    is_repeated: bool,
 }
 
 impl Stalls {
     pub(crate) fn on_stall(&mut self, now: Instant, length: Duration, config: &Config) {
         if length > config.pause_tolerance {
-            self.resumed_at = Some(now);
+            let memory = config.probe_period.saturating_mul(MEMORY_PERIODS);
+            let previous = self.resumed_at.replace(now);
+            self.is_repeated = previous.is_some_and(|at| now <= at + memory);
         }
     }
 
     /// Handles a suspicion of this node. Returns whether a repeated stall has caused it.
     pub(crate) fn on_suspected(&mut self, now: Instant, config: &Config) -> bool {
-        let resumed_at = self.resumed_at.take();
-        if resumed_at.is_none_or(|at| now > at + stall_threshold(config)) {
-            return false;
-        }
-        let memory = config.probe_period.saturating_mul(MEMORY_PERIODS);
-        let previous = self.suspected_at.replace(now);
-        previous.is_some_and(|at| now <= at + memory)
+        let is_recent = |at| now <= at + stall_threshold(config);
+        std::mem::take(&mut self.is_repeated) && self.resumed_at.is_some_and(is_recent)
     }
 }

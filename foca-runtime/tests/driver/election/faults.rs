@@ -861,6 +861,16 @@ fn leader_stays_if_all_stall_together() {
 
 /// Rule: LEAD-12
 #[test]
+fn earlier_stall_counts_although_no_peer_noticed_it() {
+    let mut workers = Workers::with_tolerance(3, SECOND);
+    workers.net.run(&mut [], 4 * SECOND);
+    workers.run(10 * SECOND);
+    workers.stall_first();
+    assert_eq!(workers.leader().0, 1);
+}
+
+/// Rule: LEAD-12
+#[test]
 fn sole_candidate_leads_between_its_stalls() {
     let mut workers = Workers::sole_candidate();
     for _ in 0..3 {
