@@ -24,8 +24,8 @@ def job(tick: int) -> None:
 
 
 async def work(node: Node) -> None:
-    """Run the job every second, on the worker that leads. Three of four are a majority."""
-    node.election(role="worker", quorum=3).every(1, job, timeout=12)
+    """Run the job every second, on the worker that leads."""
+    node.election(role="worker", quorum=3).every(1, job, timeout=12)  # Over half of the workers.
 
 
 app = FastAPI(lifespan=foca_cluster.lifespan(join, work))

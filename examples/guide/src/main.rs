@@ -82,7 +82,7 @@ where
 {
     let mut election = node
         .election(|member| member.tag("role") == "counter")
-        .quorum(2);
+        .quorum(2); // More than half of the counters.
     let mut last = clock() / period * period;
     loop {
         // One long sleep would not notice a step of the wall clock.
