@@ -81,6 +81,10 @@ class Case:
         return self.preset == "lan" and self.round_trip_ms < 100 and not any(faults)
 
     @property
+    def has_healthy_majority(self) -> bool:
+        return self.is_good_lan and 2 * self.affected < self.agents
+
+    @property
     def is_far(self) -> bool:
         return self.round_trip_ms > PROBE_RTT_MS[self.preset]
 
@@ -142,9 +146,16 @@ RULES = [
     # with its handover delay.
     Rule(
         "seconds_without_leader",
-        lambda case: case.is_good_lan and 2 * case.affected < case.agents,
+        lambda case: case.has_healthy_majority and (case.event != "stalls" or case.affected == 1),
         25,
         "a healthy majority must have a leader",
+    ),
+    # Its two successors can stall too, and each steps down only once peers have suspected it.
+    Rule(
+        "seconds_without_leader",
+        lambda case: case.has_healthy_majority and case.event == "stalls" and case.affected > 1,
+        35,
+        "a healthy majority must replace several stalling candidates",
     ),
 ]
 
