@@ -161,7 +161,13 @@ impl<T: Types> Machine<T> {
             return self.sync.on_late_response();
         }
 
+        let active = self.members.table().active_len();
         let found_here = self.apply_sync_records(now, slot);
+        if self.members.table().active_len() > active {
+            // The peer's list may still be growing too, so only another round can confirm it.
+            self.sync.forget_sums();
+        }
+
         let found_there = self.inbox.sync_body.applied;
         let in_flight = self.sync.queries.in_flight_len();
         let (responses, is_equal) = self.take_responses();

@@ -500,3 +500,20 @@ fn tombstones_are_not_kept_alive() {
         }
     }
 }
+
+/// Rule: REC-18
+#[test]
+fn first_round_with_the_seed_is_an_agreement_only_if_it_adds_no_active_member() {
+    for (state, agreements) in [(Down, 1), (Alive, 0)] {
+        let mut network = form_cluster(1, &Config::lan(), 1, id);
+        let records = (100..400).map(|n| support::member(n, 0, state));
+        network.with(&addr(0), |seed, now| seed.merge(now, records));
+        network.insert(addr(1), node(id(1), Config::lan(), 1));
+        support::announce(&mut network, 1, 0);
+        network.run_for(millis(90));
+
+        let newcomer = network.machine(&addr(1)).expect("a member");
+        assert!((100..400).all(|n| newcomer.member(&addr(n)).is_some()));
+        assert_eq!(newcomer.stats().comparisons_equal, agreements, "{state:?}");
+    }
+}
