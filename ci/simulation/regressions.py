@@ -186,12 +186,12 @@ LIMITS = [
     # With a faster uplink, such a join must still converge.
     Limit(
         lambda case: (
-            case.event in STARTS
+            case.event in [*STARTS, "device-reboot"]
             and case.joins_through_device
             and case.members_max > 0
             and case.uplink_kbit == 64
         ),
-        "an agent needs another seed than a full device",
+        "a member needs another seed than a full device",
     ),
 ]
 
