@@ -83,6 +83,13 @@ impl<T: Types> Machine<T> {
         if !self.has_anti_entropy() || self.local.status() != Status::Joined {
             return;
         }
+
+        // A device at its `members_max` would let every round time out.
+        #[cfg(feature = "extensions")]
+        if self.is_core_only(self.sync.seed.as_ref()) {
+            self.sync.seed = None;
+        }
+
         if !self.sync.is_in_progress() {
             self.start_sync(now);
         } else if self.sync.on_timeout() {
@@ -210,11 +217,18 @@ impl<T: Types> Machine<T> {
     /// its `members_max`, and then the other devices cannot agree with a newcomer either.
     #[cfg(feature = "extensions")]
     fn avoid_full_devices(&mut self) {
-        let slot = self.sync.peer().and_then(|id| self.members.find_active(id));
-        let is_core_only = slot.is_some_and(|slot| self.members[slot].is_extended == Some(false));
-        if is_core_only && !self.sync.has_agreed && self.sync.next_peer.is_none() {
+        if self.is_core_only(self.sync.peer())
+            && !self.sync.has_agreed
+            && self.sync.next_peer.is_none()
+        {
             self.sync.next_peer = self.draw_extended();
         }
+    }
+
+    #[cfg(feature = "extensions")]
+    fn is_core_only(&self, peer: Option<&T::I>) -> bool {
+        let slot = peer.and_then(|id| self.members.find_active(id));
+        slot.is_some_and(|slot| self.members[slot].is_extended == Some(false))
     }
 
     fn finish_sync(&mut self, now: Instant, outcome: Outcome) {
