@@ -146,16 +146,9 @@ RULES = [
     # with its handover delay.
     Rule(
         "seconds_without_leader",
-        lambda case: case.has_healthy_majority and (case.event != "stalls" or case.affected == 1),
+        lambda case: case.has_healthy_majority,
         25,
         "a healthy majority must have a leader",
-    ),
-    # Its two successors can stall too, and each steps down only once peers have suspected it.
-    Rule(
-        "seconds_without_leader",
-        lambda case: case.has_healthy_majority and case.event == "stalls" and case.affected > 1,
-        35,
-        "a healthy majority must replace several stalling candidates",
     ),
 ]
 

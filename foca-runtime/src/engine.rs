@@ -180,6 +180,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             self.responses.push((query_id, response));
         }
 
+        let is_suspicion = |event| matches!(event, &Event::MemberSuspect(_));
+        if self.member_events[first..].iter().any(is_suspicion) {
+            self.on_suspicion();
+        }
         self.run_election();
     }
 
@@ -366,11 +370,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         self.stability.ready_since = None;
     }
 
-    /// Steps down if peers have suspected this node because it keeps stalling. A follower does so
-    /// too, because it may be the next in line.
-    pub(crate) fn on_suspected(&mut self) {
+    /// Steps down if this node keeps stalling while its peers run. A follower does so too, because
+    /// it may be the next in line.
+    pub(crate) fn on_suspicion(&mut self) {
         let now = self.node.now();
-        if !self.stalls.on_suspected(now, self.node.config()) || self.election().is_none() {
+        if !self.stalls.on_suspicion(now, self.node.config()) || self.election().is_none() {
             return;
         }
         self.elect(ElectionState::step_down);

@@ -1,14 +1,13 @@
 //! Detection of a node that keeps stalling, and so should not lead.
 //!
 //! Peers give a member more time once it has refuted a suspicion (CHK-11), so they would never
-//! replace it. It steps down only after a stall that made them suspect it, because members that
-//! stall together have no better candidate.
+//! replace it. Members that all stall together have no better candidate, so it steps down only if a
+//! suspicion shows that peers kept running. That may be about any member, because a node that
+//! stalls together with its ring neighbours is seldom probed.
 
 use std::time::Duration;
 
 use foca_core::{Config, Instant};
-
-use crate::config::stall_threshold;
 
 /// Probe periods for which a stall is remembered. Peers give extra time for as long.
 const MEMORY_PERIODS: u32 = 600;
@@ -17,7 +16,7 @@ const MEMORY_PERIODS: u32 = 600;
 pub(crate) struct Stalls {
     /// The end of the latest stall.
     resumed_at: Option<Instant>,
-    /// Whether that stall followed another, and has not led to a suspicion yet.
+    /// Whether that stall followed another, and no suspicion has arrived since.
     is_repeated: bool,
 }
 
@@ -30,9 +29,10 @@ impl Stalls {
         }
     }
 
-    /// Handles a suspicion of this node. Returns whether a repeated stall has caused it.
-    pub(crate) fn on_suspected(&mut self, now: Instant, config: &Config) -> bool {
-        let is_recent = |at| now <= at + stall_threshold(config);
+    /// Handles a suspicion of any member. Returns whether peers raised it during a repeated stall.
+    pub(crate) fn on_suspicion(&mut self, now: Instant, config: &Config) -> bool {
+        // Peers that have just resumed too need longer than this to suspect a member.
+        let is_recent = |at| now <= at + config.probe_period;
         std::mem::take(&mut self.is_repeated) && self.resumed_at.is_some_and(is_recent)
     }
 }

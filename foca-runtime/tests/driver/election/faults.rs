@@ -878,3 +878,28 @@ fn sole_candidate_leads_between_its_stalls() {
         assert_eq!(workers.leader().0, 0);
     }
 }
+
+/// Rule: LEAD-12
+#[test]
+fn suspicion_of_another_member_counts_only_right_after_a_repeated_stall() {
+    for (stalls, millis, leader) in [(2, 100, 1), (1, 100, 0), (2, 1_100, 0), (0, 100, 0)] {
+        let mut workers = Workers::start(3);
+        for _ in 0..stalls {
+            workers.run(10 * SECOND);
+            workers.net.run(&mut [], 4 * SECOND);
+        }
+        workers.run(Duration::from_millis(millis));
+
+        // The other workers must not learn of it, because they have stalled too.
+        workers.set_isolated(0, true);
+        let first = &workers.members[0].handle;
+        let mut suspect = first.member(Net::addr(2)).expect("a member");
+        suspect.state = State::Suspect;
+        first.merge([suspect]).expect("it runs");
+        workers.run(SECOND);
+        workers.set_isolated(0, false);
+
+        workers.run(10 * SECOND);
+        assert_eq!(workers.leader().0, leader, "{stalls} stalls, {millis} ms");
+    }
+}
