@@ -128,6 +128,14 @@ impl<T: Types> Machine<T> {
         self.signal(JoinSignal::Feed { from, is_newcomer });
     }
 
+    /// Returns whether the member list that is being handled has come from a newcomer.
+    pub(crate) fn is_feed_from_newcomer(&self) -> bool {
+        let signal = self.join.as_ref().and_then(|join| join.pending.as_ref());
+        // The feature keeps this out of firmware.
+        cfg!(feature = "extensions")
+            && matches!(signal, Some(JoinSignal::Feed { is_newcomer, .. }) if *is_newcomer)
+    }
+
     /// Tells a joining peer that this node is still looking for the cluster itself, if so, by
     /// writing the local record at the start of the member list (`Feed`). Older receivers are
     /// unaffected, because the header already implies that record.

@@ -60,12 +60,14 @@ impl<T: Types> Machine<T> {
     /// that did not fit in it.
     ///
     /// The seed is the preferred peer, because it is known to be reachable. A short list suggests
-    /// that the seed is busy with many joins, so another peer is used then.
+    /// that the seed is busy with many joins, and a newcomer knows only part of the cluster, so
+    /// another peer is used then.
     pub(crate) fn sync_after_feed(&mut self, now: Instant, seed: T::I) {
         if self.has_anti_entropy() && self.sync.on_feed(&seed) && !self.sync.is_in_progress() {
             // An even shorter list is complete.
             let is_short = self.members.table().active_len() == FEED_MEMBERS_MAX + 1;
-            let other = is_short.then(|| self.draw_peer(Some(&seed))).flatten();
+            let prefers_other = is_short || self.is_feed_from_newcomer();
+            let other = prefers_other.then(|| self.draw_peer(Some(&seed))).flatten();
             self.sync.next_peer = Some(other.unwrap_or(seed));
             self.schedule.set(Timer::Reconcile, now);
         }

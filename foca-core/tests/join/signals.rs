@@ -126,3 +126,25 @@ fn evidence_rules_out_a_replay_only_if_it_is_collected() {
         assert_eq!(seed.take_evidence().may_be_replayed, may_be_replayed);
     }
 }
+
+/// Rule: REC-15
+#[cfg(feature = "extensions")]
+#[test]
+fn first_round_avoids_a_newcomer_if_its_feed_lists_another_member() {
+    for (listed, peer) in [([0, 2].as_slice(), 2), (&[2], 0), (&[0], 0)] {
+        let mut joiner = signalling(1);
+        joiner.announce(NOW, &addr(0)).expect("fits a datagram");
+        let (_, announce) = sent(&mut joiner, NOW).remove(0);
+        let Message::Announce { nonce: echo, .. } = announce.header.message else {
+            panic!("{announce:?}")
+        };
+
+        let members = listed.iter().map(|n| Member::alive(id(*n)));
+        let feed = packet(id(0), id(1), Message::Feed { echo }).members(members);
+        assert_eq!(receive(&mut joiner, NOW, &feed), Ok(()));
+        joiner.handle_timeout(NOW);
+        let mut requests = sent(&mut joiner, NOW);
+        requests.retain(|(_, it)| matches!(it.header.message, Message::Compare { .. }));
+        assert_eq!(requests[0].0, addr(peer), "{listed:?}");
+    }
+}

@@ -30,7 +30,7 @@ pub(crate) struct SeedSchedule<A> {
     /// Seeds that have not responded since they departed, or since the node started or rejoined.
     unresponsive: BTreeSet<A>,
     /// Seeds without a completed join handshake in either direction since the node started or
-    /// rejoined.
+    /// rejoined. The member list of a newcomer does not complete it.
     unconfirmed: BTreeSet<A>,
     /// The advertised address of each seed that is configured under a different address.
     aliases: BTreeMap<A, A>,

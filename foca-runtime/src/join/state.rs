@@ -87,9 +87,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         let announcer = &mut self.announcer;
         match signal {
             JoinSignal::Feed { from, is_newcomer } => {
+                // Its list may still grow, so `finish_handshakes` keeps waiting.
+                if is_newcomer {
+                    self.has_newcomer_feed = true;
+                    return;
+                }
                 announcer.schedule.confirm(from.addr());
-                self.has_newcomer_feed |= is_newcomer;
-                if !is_newcomer && self.progress.is_newcomer() {
+                if self.progress.is_newcomer() {
                     self.establish(now, foca, Some(from));
                 }
             }
@@ -142,8 +146,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
     ///
     /// A seed becomes a member halfway through the join handshake, before it has sent its member
     /// list (the `Feed` message). Two joining nodes could agree on a list that lacks the seed's
-    /// peers, so this node waits one probe timeout for the `Feed`. After that, it fetches the list
-    /// through anti-entropy.
+    /// peers, so this node waits one probe timeout for the `Feed`. It gives a seed that is joining
+    /// through other members as long. After that, it fetches the list through anti-entropy.
     fn finish_handshakes(&mut self, now: Instant, foca: &mut Foca<I, C, B>) {
         let Some(addr) = self
             .announcer

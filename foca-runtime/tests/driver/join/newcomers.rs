@@ -213,3 +213,32 @@ fn newcomer_does_not_rely_on_a_seed_that_is_joining() {
         assert!(elapsed < 5 * SECOND, "{elapsed:?}");
     }
 }
+
+/// Rule: JOIN-11
+#[test]
+fn newcomer_gives_its_only_seed_time_to_join() {
+    let net = Net::new();
+    let mut members = established(&net, 6);
+    members.extend([start(&net, 6, &[0]), start(&net, 7, &[6])]);
+    net.socket(0, |socket| socket.is_held = true);
+    run(&net, &mut members, SECOND / 20);
+    net.release(0);
+    let (elapsed, size) = wait_ready(&net, &mut members, 7);
+    assert_eq!(size, 8);
+    assert!(elapsed < SECOND, "{elapsed:?}");
+}
+
+/// Rule: JOIN-11
+#[test]
+fn seed_that_finds_no_cluster_delays_a_newcomer_by_one_probe_timeout() {
+    let net = Net::new();
+    let mut members = vec![start(&net, 0, &[DEAD])];
+    run(&net, &mut members, 5 * SECOND);
+    members.push(start(&net, 1, &[0]));
+    let (elapsed, size) = wait_ready(&net, &mut members, 1);
+    assert_eq!(size, 2);
+    assert!(
+        elapsed <= Config::lan().probe_rtt + SECOND / 10,
+        "{elapsed:?}"
+    );
+}
