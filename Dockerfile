@@ -2,7 +2,7 @@
 #   docker build -t foca-agent .
 #   docker run --rm -it foca-agent demo
 
-FROM docker.io/library/rust:1-slim-bookworm AS build
+FROM docker.io/library/rust:1.95-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends busybox-static python3
 WORKDIR /src
 COPY . .
