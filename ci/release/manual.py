@@ -7,7 +7,6 @@ The files keep their paths, so that the links work unchanged.
 import os
 import re
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
@@ -18,12 +17,8 @@ LINK = re.compile(r"(?:\]\(|^\[.+\]: )([\w./-]+)(?:[#)]|$)", re.MULTILINE)
 
 def linked_paths(path: Path) -> list[Path]:
     """Returns the targets of a page's links, or what a repository browser shows for a directory."""
-    if (path / "README.md").is_file():
-        return [path / "README.md"]
     if path.is_dir():
-        # Untracked files may be build output or secrets.
-        names = subprocess.check_output(["git", "ls-files"], cwd=path, text=True)
-        return [path / name for name in names.splitlines()]
+        return [path / "README.md"]
     if path.suffix == ".md":
         links = LINK.findall(path.read_text(encoding="utf-8"))
         return [Path(os.path.normpath(path.parent / link)) for link in links]
@@ -31,7 +26,7 @@ def linked_paths(path: Path) -> list[Path]:
 
 
 def main(directory: str) -> None:
-    pending = [ROOT / "README.md", ROOT / "docs"]
+    pending = [ROOT / "README.md", *ROOT.glob("docs/*.md")]
     seen: set[Path] = set()
     while pending:
         path = pending.pop()
