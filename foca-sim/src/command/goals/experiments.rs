@@ -23,20 +23,20 @@ pub(super) struct Target {
     pub(super) measure: fn(&Runs) -> Option<f64>,
 }
 
-const fn target(figure: &'static str, goal: f64, measure: fn(&Runs) -> Option<f64>) -> Target {
+const fn row(figure: &'static str, goal: Option<f64>, measure: fn(&Runs) -> Option<f64>) -> Target {
     Target {
         figure,
-        goal: Some(goal),
+        goal,
         measure,
     }
 }
 
+const fn target(figure: &'static str, goal: f64, measure: fn(&Runs) -> Option<f64>) -> Target {
+    row(figure, Some(goal), measure)
+}
+
 const fn info(figure: &'static str, measure: fn(&Runs) -> Option<f64>) -> Target {
-    Target {
-        figure,
-        goal: None,
-        measure,
-    }
+    row(figure, None, measure)
 }
 
 /// Returns the performance targets for detecting one crash. `first_goals` holds the limits on the
@@ -135,10 +135,9 @@ const MANY: &str = "faults.block.members={ count = 250 }";
 const fn killed(longest_goal: Option<f64>) -> [Target; 2] {
     [
         info("all informed, median, s", |runs| informed(runs, median)),
-        Target {
-            goal: longest_goal,
-            ..info("all informed, longest, s", |runs| informed(runs, longest))
-        },
+        row("all informed, longest, s", longest_goal, |runs| {
+            informed(runs, longest)
+        }),
     ]
 }
 
@@ -233,7 +232,7 @@ const SLOW_CRASHES: &[Target] = &[
         mean(runs, |run| run.tallies.declarations_false_by_healthy as f64)
     }),
     info("bytes per node and second", bytes),
-    info("crashes never declared, all runs", |runs| {
+    target("crashes never declared, all runs", 0.0, |runs| {
         Some(never_declared(runs) as f64)
     }),
 ];
@@ -256,15 +255,11 @@ const ROLLING_CRASH_RESTART: &[Target] = &[
 const fn crashes_among(p99_goal: Option<f64>, bytes_goal: Option<f64>) -> [Target; 4] {
     [
         info("first Down, median, s", |runs| first(runs, median)),
-        Target {
-            goal: p99_goal,
-            ..info("first Down, 99th percentile, s", |runs| first(runs, p99))
-        },
+        row("first Down, 99th percentile, s", p99_goal, |runs| {
+            first(runs, p99)
+        }),
         info("false declarations, mean", declarations),
-        Target {
-            goal: bytes_goal,
-            ..info("bytes per node and second", bytes)
-        },
+        row("bytes per node and second", bytes_goal, bytes),
     ]
 }
 
@@ -279,12 +274,9 @@ const QUIET: &[Target] = &[
 /// Returns the performance targets for the median time that a new member takes to join.
 const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target; 2] {
     [
-        Target {
-            goal: knows_all_goal,
-            ..info("newcomer knows all, median, s", |runs| {
-                knows_all(runs, median)
-            })
-        },
+        row("newcomer knows all, median, s", knows_all_goal, |runs| {
+            knows_all(runs, median)
+        }),
         target("all know all again, median, s", all_know_all_goal, |runs| {
             listed(runs, median)
         }),
@@ -320,25 +312,18 @@ const fn bootstrap(factor: Option<f64>) -> [Target; 5] {
     };
 
     [
-        Target {
-            goal: seconds,
-            ..info("all know all, longest, s", |runs| converged(runs, longest))
-        },
+        row("all know all, longest, s", seconds, |runs| {
+            converged(runs, longest)
+        }),
         info("99.9 % of the pairs, longest, s", |runs| {
             nearly_converged(runs, longest)
         }),
-        Target {
-            goal: mean,
-            ..info("kB sent, 8-byte identity, mean", |runs| {
-                Some(runs.kilobytes_mean())
-            })
-        },
-        Target {
-            goal: busiest,
-            ..info("kB sent, 8-byte identity, busiest", |runs| {
-                Some(runs.busiest().max)
-            })
-        },
+        row("kB sent, 8-byte identity, mean", mean, |runs| {
+            Some(runs.kilobytes_mean())
+        }),
+        row("kB sent, 8-byte identity, busiest", busiest, |runs| {
+            Some(runs.busiest().max)
+        }),
         target("false Downs, mean", 0.0, downs),
     ]
 }
