@@ -230,6 +230,19 @@ mod tests {
         assert_eq!(targets(watched(1, &[], &[]), 9), []);
     }
 
+    #[test]
+    fn later_checks_keep_following_the_redirected_peer() {
+        let mut node = watched(1, &[], &["seed"]);
+        deliver(&mut watched(2, &[9], &[]), &mut node);
+        for seconds in [0, 1] {
+            let now = Instant::ZERO + Duration::from_secs(seconds);
+            node.handle_timeout(now);
+            let (_, targets) = node.poll_address_check().unwrap();
+            assert_eq!(targets, Some(vec![id(2).socket_addr()]));
+            node.handle_address_report(now, UNCHANGED);
+        }
+    }
+
     /// A wildcard socket receives what the node sends to its former address, and a busy process
     /// may read that only after it has moved back there.
     #[test]
