@@ -507,7 +507,8 @@ def test_only_the_minority_has_no_leader(case):
     case.expect([*down(hosts[2]), Alert("ClusterSplit", cluster)], (5, 8))
 
 
-@pytest.mark.parametrize("seed", range(FLEETS))
+# In fleet 31, a cut-off host is scraped between two suspicions.
+@pytest.mark.parametrize("seed", sorted({*range(FLEETS), 31}))
 def test_random_fleet(case, seed):
     """A minority fails while others restart. Exactly the hosts that stay away are named."""
     rng = random.Random(seed)
