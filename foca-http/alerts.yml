@@ -14,15 +14,15 @@ groups:
   # The members that are down or have left. A report's value is the size of the reporter's side, or +Inf if that side is a
   # majority. So a node that is cut off is overruled by any node that sees more, or by a greater number of outdated nodes.
   # It takes minutes to lose its peers, so a node with suspects is ignored while a majority reports.
-  # Between two suspicions it claims a majority too, so a node whose view is changing yields to a majority with fewer failed probes.
-  # The terms that are multiplied by 0 supply the cluster's name.
+  # Between two suspicions it claims a majority too, so a node that has just lost a peer yields to a majority with fewer failed probes.
+  # The terms that are multiplied by 0 select those nodes, and supply the cluster's name.
   - record: foca:member_absent
     expr: |
       max by (cluster, exported_cluster, member_state, member_name, member_addr) (
         foca_member_absent unless on (job, instance)
         (foca_view_suspects > 0 and on (cluster, exported_cluster) (foca_member_absent == +Inf or foca:nodes_outdated))
         unless on (job, instance) (
-          0 * (foca_view_age_seconds < 60)
+          0 * count by (cluster, exported_cluster, job, instance) (foca_member_absent{member_state="down"} unless foca_member_absent offset 1m)
           + on (job, instance) group_left () max by (job, instance) (rate(foca_probes_failed_total[150s]))
           > on (cluster, exported_cluster) group_left () min by (cluster, exported_cluster) (
             0 * (foca_view_size and on (job, instance) foca_member_absent == +Inf)

@@ -330,6 +330,19 @@ def test_short_lived_members(case):
     case.expect_none(9)
 
 
+def test_restarted_host_with_the_best_links_does_not_hide_a_crash(case):
+    """It has forgotten the crash, and reports the members that keep leaving."""
+    _, hosts = case.cluster(24)
+    scrape_only(hosts, 0, 1, 2)
+    hosts[3].crash()
+    hosts[2].leave(START + 20, 3)
+    for host in hosts[:2]:
+        host.extra = lambda now: [("foca_probes_failed_total", {}, now // 20)]
+    for number, host in enumerate(hosts[14:]):
+        host.leave(START + 30 + number * 50)
+    case.expect(down(hosts[3]), (4, 8))
+
+
 def test_scale_in(case):
     _, hosts = case.cluster(8)
     hosts[7].name = ""
