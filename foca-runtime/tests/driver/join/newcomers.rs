@@ -230,7 +230,7 @@ fn newcomer_gives_its_only_seed_time_to_join() {
 
 /// Rule: JOIN-11
 #[test]
-fn seed_that_finds_no_cluster_delays_a_newcomer_by_one_probe_timeout() {
+fn seed_that_finds_no_cluster_delays_a_newcomer_only_briefly() {
     let net = Net::new();
     let mut members = vec![start(&net, 0, &[DEAD])];
     run(&net, &mut members, 5 * SECOND);
