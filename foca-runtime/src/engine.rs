@@ -180,9 +180,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             self.responses.push((query_id, response));
         }
 
-        let is_suspicion = |event| matches!(event, &Event::MemberSuspect(_));
-        if self.member_events[first..].iter().any(is_suspicion) {
-            self.on_suspicion();
+        let is_refutation = |event| matches!(event, &Event::MemberRefuted(_));
+        if self.member_events[first..].iter().any(is_refutation) {
+            self.on_refutation();
         }
         self.run_election();
     }
@@ -372,9 +372,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
 
     /// Steps down if this node keeps stalling while its peers run. A follower does so too, because
     /// it may be the next in line.
-    pub(crate) fn on_suspicion(&mut self) {
+    pub(crate) fn on_refutation(&mut self) {
         let now = self.node.now();
-        if !self.stalls.on_suspicion(now, self.node.config()) || self.election().is_none() {
+        if !self.stalls.on_refutation(now, self.node.config()) || self.election().is_none() {
             return;
         }
         self.elect(ElectionState::step_down);

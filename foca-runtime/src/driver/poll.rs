@@ -294,7 +294,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             .receive(now, Some(from), is_authenticated, datagram);
         let round_trip = state.engine.node.take_round_trip();
         if verdict.is_ok_and(|evidence| evidence.was_suspected) {
-            state.engine.on_suspicion();
+            state.engine.on_refutation();
         }
         drop(state);
         if let Some((peer, step)) = round_trip {

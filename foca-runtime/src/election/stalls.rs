@@ -2,8 +2,9 @@
 //!
 //! Peers give a member more time once it has refuted a suspicion (CHK-11), so they would never
 //! replace it. Members that all stall together have no better candidate, so it steps down only if a
-//! suspicion shows that peers kept running. That may be about any member, because a node that
-//! stalls together with its ring neighbours is seldom probed.
+//! refuted suspicion shows that peers kept running. That may be about any member, because a node
+//! that stalls together with its ring neighbours is seldom probed. A suspicion alone shows nothing,
+//! because its subject may have crashed.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ const MEMORY_PERIODS: u32 = 600;
 pub(crate) struct Stalls {
     /// The end of the latest stall.
     resumed_at: Option<Instant>,
-    /// Whether that stall followed another, and no suspicion has arrived since.
+    /// Whether that stall followed another, and no refutation has arrived since.
     is_repeated: bool,
 }
 
@@ -29,9 +30,9 @@ impl Stalls {
         }
     }
 
-    /// Handles a suspicion of any member. Returns whether peers raised it during a repeated stall.
-    pub(crate) fn on_suspicion(&mut self, now: Instant, config: &Config) -> bool {
-        // Peers that have just resumed too need longer than this to suspect a member.
+    /// Handles a refutation by any member. Returns whether it directly follows a repeated stall.
+    pub(crate) fn on_refutation(&mut self, now: Instant, config: &Config) -> bool {
+        // Peers that have just resumed too need longer than this to suspect a running member.
         let is_recent = |at| now <= at + config.probe_period;
         std::mem::take(&mut self.is_repeated) && self.resumed_at.is_some_and(is_recent)
     }

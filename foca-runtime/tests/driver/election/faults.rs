@@ -881,8 +881,13 @@ fn sole_candidate_leads_between_its_stalls() {
 
 /// Rule: LEAD-12
 #[test]
-fn suspicion_of_another_member_counts_only_right_after_a_repeated_stall() {
-    for (stalls, millis, leader) in [(2, 100, 1), (1, 100, 0), (2, 1_100, 0), (0, 100, 0)] {
+fn refutation_of_another_member_counts_only_right_after_a_repeated_stall() {
+    for (stalls, millis, refutes, leader) in [
+        (2, 100, true, 1),
+        (2, 100, false, 0),
+        (1, 100, true, 0),
+        (2, 1_100, true, 0),
+    ] {
         let mut workers = Workers::start(3);
         for _ in 0..stalls {
             workers.run(10 * SECOND);
@@ -893,13 +898,15 @@ fn suspicion_of_another_member_counts_only_right_after_a_repeated_stall() {
         // The other workers must not learn of it, because they have stalled too.
         workers.set_isolated(0, true);
         let first = &workers.members[0].handle;
-        let mut suspect = first.member(Net::addr(2)).expect("a member");
+        let mut alive = first.member(Net::addr(2)).expect("a member");
+        let mut suspect = alive.clone();
         suspect.state = State::Suspect;
-        first.merge([suspect]).expect("it runs");
+        alive.incarnation += u32::from(refutes);
+        first.merge([suspect, alive]).expect("it runs");
         workers.run(SECOND);
         workers.set_isolated(0, false);
 
         workers.run(10 * SECOND);
-        assert_eq!(workers.leader().0, leader, "{stalls} stalls, {millis} ms");
+        assert_eq!(workers.leader().0, leader, "{stalls}, {millis}, {refutes}");
     }
 }
