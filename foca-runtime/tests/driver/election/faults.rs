@@ -899,7 +899,7 @@ fn refutation_of_another_member_counts_only_right_after_a_repeated_stall() {
         workers.set_isolated(0, true);
         let first = &workers.members[0].handle;
         let mut alive = first.member(Net::addr(2)).expect("a member");
-        let mut suspect = alive.clone();
+        let mut suspect = alive;
         suspect.state = State::Suspect;
         alive.incarnation += u32::from(refutes);
         first.merge([suspect, alive]).expect("it runs");
