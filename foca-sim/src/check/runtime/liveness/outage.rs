@@ -146,11 +146,18 @@ mod tests {
             nodes: Some(7),
             ..Selection::default()
         };
-        let outcome = liveness::check(&liveness::plan(9_300_047, NODES_MAX, &selection, None));
-        assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
-        let lines = outcome.log.iter().map(|(_, line)| line);
-        let mut healed = lines.skip_while(|line| *line != "Heal");
-        assert!(healed.any(|line| line == "election 1: 3 does not lead"));
+        let mut plan = liveness::plan(9_300_047, NODES_MAX, &selection, None);
+
+        // It takes a race, so the same faults run with slightly different latencies.
+        let is_interrupted = (0..100).any(|_| {
+            plan.link.jitter_mean += Duration::from_micros(10);
+            let outcome = liveness::check(&plan);
+            assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
+            let lines = outcome.log.iter().map(|(_, line)| line);
+            let mut healed = lines.skip_while(|line| *line != "Heal");
+            healed.any(|line| line == "election 1: 3 does not lead")
+        });
+        assert!(is_interrupted);
     }
 
     #[test]
