@@ -77,10 +77,24 @@ impl<T: Types> Machine<T> {
             return false;
         };
 
-        if self.is_down_due(now, check, slot, confirmation) {
-            #[cfg(not(foca_small))]
-            self.members.end_suspicion_by(slot, now);
+        let is_down_due = confirmation.down_at.is_some_and(|at| now >= at);
+        #[cfg(foca_small)]
+        if is_down_due {
             return false;
+        }
+        #[cfg(not(foca_small))]
+        if is_down_due {
+            // If other members are silent too, the relays that agreed may merely be on our side of
+            // a network outage. The mark must last, or the first suspect to return would get the
+            // last one declared down.
+            let may_extend = now < self.extension_limit(confirmation);
+            if may_extend && self.members.suspicions.len() > 1 {
+                self.members.unsteady.insert(slot);
+            }
+            if !may_extend || !self.needs_more_rounds(check, slot, confirmation) {
+                self.members.end_suspicion_by(slot, now);
+                return false;
+            }
         }
 
         let pause = self.round_pause(now, check, slot);

@@ -3,15 +3,24 @@
 //! A member that returned from `Down` gets longer rounds. One that was recently late, or that fell
 //! silent together with others, gets more rounds, except in small builds. `docs/RULES.md` has the
 //! resulting times, after CHK-12.
+//!
+//! These modules set a suspicion's deadline:
+//!
+//! - `members` starts it, and shortens it as more peers suspect the member.
+//! - `confirm` shortens it when the relays agree, and again after the last round.
+//! - `apply_update` shortens it when a peer reports the member as down.
+//! - `patience` postpones it after a late `Ack`.
+//! - `declare_down` postpones it during and just after this node's isolation.
+//! - `pause_tolerance` postpones it from one `Ping` to the next, until the tolerance ends or is
+//!   waived.
 
 use core::time::Duration;
 
-use crate::detector::probe_state::Confirmation;
 use crate::engine::state_machine::{Machine, Types};
 use crate::membership::table::Slot;
 use crate::{Check, Instant};
 #[cfg(not(foca_small))]
-use crate::{Message, State, engine::outbox::SizeLimit};
+use crate::{Message, State, detector::probe_state::Confirmation, engine::outbox::SizeLimit};
 
 /// Length up to which a confirmation gets more rounds, in tenths of a probe period. Its last retry
 /// thus follows an outage of five periods.
@@ -29,34 +38,6 @@ impl<T: Types> Machine<T> {
         let backoff = self.members.backoff_factor(now, &self.config, slot);
         pause.saturating_mul(backoff).max(Duration::from_micros(1))
     }
-
-    /// Returns whether the target's time to refute is over.
-    #[cfg_attr(foca_small, expect(unused_variables))]
-    pub(crate) fn is_down_due(
-        &mut self,
-        now: Instant,
-        check: Check,
-        slot: Slot,
-        confirmation: &Confirmation<T::I>,
-    ) -> bool {
-        if confirmation.down_at.is_none_or(|at| now < at) {
-            return false;
-        }
-
-        // If other members are silent too, the relays that agreed may merely be on our side of a
-        // network outage.
-        #[cfg(not(foca_small))]
-        if now < self.extension_limit(confirmation) {
-            // This must last, or the first suspect to return would get the last one declared down.
-            if self.members.suspicions.len() > 1 {
-                self.members.unsteady.insert(slot);
-            }
-            let is_active = |relay| self.members.find_active(relay).is_some();
-            return !self.members.unsteady.contains(slot)
-                && !confirmation.silent_relays(check).any(is_active);
-        }
-        true
-    }
 }
 
 #[cfg(not(foca_small))]
@@ -72,6 +53,17 @@ impl<T: Types> Machine<T> {
         let length = (micros(self.config.probe_period) / 10).saturating_mul(EXTENDED_TENTHS);
         let length = length.saturating_sub(micros(self.config.pause_tolerance));
         Instant::from_micros(confirmation.started_at.as_micros().saturating_add(length))
+    }
+
+    /// Returns whether the target is unsteady, or a silent relay suggests a network outage.
+    pub(crate) fn needs_more_rounds(
+        &self,
+        check: Check,
+        slot: Slot,
+        confirmation: &Confirmation<T::I>,
+    ) -> bool {
+        let is_active = |relay| self.members.find_active(relay).is_some();
+        self.members.unsteady.contains(slot) || confirmation.silent_relays(check).any(is_active)
     }
 
     /// Pings relays that have not responded, so that a lost datagram does not pass for an outage.
