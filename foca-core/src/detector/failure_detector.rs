@@ -217,7 +217,7 @@ impl<I: Identity> FailureDetector<I> {
         #[cfg(not(foca_small))]
         for pending in self.confirmations.0.iter_mut().filter(|it| it.is_agreed()) {
             let target = pending.ping.target.clone();
-            pending.ping.on_nack(from, &target, number);
+            pending.ping.on_relay_response(from, &target, number);
         }
 
         let confirms = self.confirmations.resolve(|pending| {
@@ -284,7 +284,7 @@ impl<I: Identity> FailureDetector<I> {
             .map(|pending| &mut pending.ping);
         probe
             .chain(confirmed)
-            .any(|ping| ping.on_nack(relay, target, number))
+            .any(|ping| ping.on_relay_response(relay, target, number))
     }
 }
 
@@ -309,7 +309,7 @@ impl<I: Identity> FailureDetector<I> {
             0
         };
         let before = self.health.0;
-        let cost = failure_cost(health.missed_nacks, relays, ping.nacks.len());
+        let cost = failure_cost(health.missed_nacks, relays, ping.responded.len());
         self.health.degrade(cost, health.max);
         self.health.0.saturating_sub(before)
     }

@@ -51,7 +51,7 @@ pub(crate) struct Outstanding<I> {
     /// Members to which a `PingReq` was sent.
     pub(crate) relays: Vec<I>,
     /// Relays that sent a `Nack`, or acked a `Ping` after the quorum was reached.
-    pub(crate) nacks: Vec<I>,
+    pub(crate) responded: Vec<I>,
     /// Whether a datagram to the probe target has caused an ICMP port unreachable error during the
     /// probe. If so, the target's process has exited rather than paused.
     pub(crate) is_port_closed: bool,
@@ -64,7 +64,7 @@ impl<I: Clone + PartialEq> Outstanding<I> {
             target,
             incarnation,
             relays: Vec::new(),
-            nacks: Vec::new(),
+            responded: Vec::new(),
             is_port_closed: false,
         }
     }
@@ -86,12 +86,12 @@ impl<I: Clone + PartialEq> Outstanding<I> {
         }
     }
 
-    /// Records a `Nack`. Returns `false` for duplicates and for members that are not relays of this
-    /// ping.
-    pub(crate) fn on_nack(&mut self, relay: &I, target: &I, number: u32) -> bool {
-        let counts = self.is_relayed_by(relay, target, number) && !self.nacks.contains(relay);
+    /// Records that a relay has responded. Returns `false` for duplicates and for members that are
+    /// not relays of this ping.
+    pub(crate) fn on_relay_response(&mut self, relay: &I, target: &I, number: u32) -> bool {
+        let counts = self.is_relayed_by(relay, target, number) && !self.responded.contains(relay);
         if counts {
-            self.nacks.push(relay.clone());
+            self.responded.push(relay.clone());
         }
         counts
     }
@@ -319,7 +319,7 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         let rounds = rounds.saturating_sub(ROUNDS_TO_REFUTE);
         let due = usize::from(check.observers) * usize::from(rounds);
         let relays = self.ping.relays.iter().take(due);
-        relays.filter(|relay| !self.ping.nacks.contains(relay))
+        relays.filter(|relay| !self.ping.responded.contains(relay))
     }
 
     /// Returns the next step in confirming a failed probe. `pause` is the interval between retries,
@@ -335,7 +335,7 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         let is_void = relays > 0 && self.sent == 0;
         let rounds = self.rounds.saturating_sub(is_void.into());
         let public_from = check.rounds - ROUNDS_TO_REFUTE;
-        let agrees = relays > 0 && self.ping.nacks.len() >= relays.min(check.quorum.into());
+        let agrees = relays > 0 && self.ping.responded.len() >= relays.min(check.quorum.into());
         if agrees && self.down_at.is_none() && rounds >= public_from {
             let down_at = now + pause.saturating_mul(ROUNDS_TO_REFUTE.into());
             self.down_at = Some(down_at);

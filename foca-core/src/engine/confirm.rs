@@ -172,7 +172,7 @@ impl<T: Types> Machine<T> {
 
     /// Marks the target of a failed probe as suspect.
     fn suspect(&mut self, now: Instant, ping: &Outstanding<T::I>) {
-        debug!(target = ?ping.target, agree = ping.nacks.len(), "suspected");
+        debug!(target = ?ping.target, agree = ping.responded.len(), "suspected");
         let suspect = Member {
             id: ping.target.clone(),
             incarnation: ping.incarnation,
