@@ -41,7 +41,7 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) rtts: RttTable<I>,
     retention: Retention,
     stability: Stability,
-    pub(crate) stalls: Stalls,
+    stalls: Stalls,
     step_down_log: LogThrottle,
     /// The metadata that this node has published within the handover delay, and since when. Only
     /// the filter of a later election can tell whether a change made it a candidate.
@@ -350,13 +350,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         quorum: usize,
         suspended: Duration,
     ) -> Option<Standings<I>> {
-        // After a stall, the application may run before the driver has detected it.
+        // After a stall, the application may run before the driver has detected it. Only the driver
+        // records it, or one stall would count as two.
         let now = self.node.now();
         let overdue = now.duration_since(self.node.poll_timeout().unwrap_or(now));
         if overdue + suspended.saturating_sub(self.suspended) >= stall_threshold(self.node.config())
         {
             self.suspended = suspended;
-            self.on_stall();
+            self.restart_handover_delay();
         }
         self.elect(|_, _| ())?;
         let observers = Observers::of(&mut self.observers)?;
@@ -365,8 +366,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         election.standings(campaign, quorum, view)
     }
 
+    /// Handles a stall of the process that has just ended.
+    pub(crate) fn on_stall(&mut self, now: Instant, length: Duration) {
+        self.restart_handover_delay();
+        self.stalls.on_stall(now, length, self.node.config());
+    }
+
     /// Restarts the handover delay, because the view may be stale after a stall of the process.
-    pub(crate) const fn on_stall(&mut self) {
+    const fn restart_handover_delay(&mut self) {
         self.stability.ready_since = None;
     }
 

@@ -225,11 +225,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         state.engine.suspended = self.shared.suspended();
         state.engine.node.handle_suspension(newly_suspended);
         if stalled_for >= stall_threshold(state.engine.node.config()) {
-            let engine = &mut state.engine;
-            engine.on_stall();
-            engine
-                .stalls
-                .on_stall(now, stalled_for, engine.node.config());
+            state.engine.on_stall(now, stalled_for);
             state.stats.stalls += 1;
             state.stats.stalled_seconds += stalled_for.as_secs();
             if self.stall_log.admit(now) {
