@@ -1,5 +1,6 @@
 //! A delay for requests that need the member list while the agent is joining.
 
+use std::mem;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -55,7 +56,8 @@ where
     }
 
     fn call(&mut self, request: Request<Bytes>) -> Self::Future {
-        let mut this = self.clone();
+        // Take the service that `poll_ready` has readied, because a clone need not be ready.
+        let mut this = mem::replace(self, self.clone());
         Box::pin(async move {
             // Test the time first, because `ready` takes a lock that a stalled driver may hold.
             if Instant::now() < this.deadline && PATHS.contains(&request.uri().path()) {
