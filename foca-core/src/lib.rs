@@ -32,6 +32,9 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+// First, so that the documentation of `Foca` opens with `new`.
+mod foca;
+
 mod broadcast;
 mod codec;
 mod compat;
@@ -43,7 +46,6 @@ mod error;
 mod event;
 #[cfg(feature = "extensions")]
 mod extension;
-mod foca;
 mod gossip;
 mod identity;
 mod join;

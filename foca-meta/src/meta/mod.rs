@@ -1,6 +1,5 @@
 //! The [`Meta`] state machine, which routes inputs to its parts and transmits their output.
 
-mod application;
 pub(crate) mod datagram_builder;
 
 use core::fmt;
@@ -449,6 +448,9 @@ impl<I: Identity> Meta<I> {
         stats
     }
 }
+
+// After the main `impl`, so that the documentation of `Meta` opens with `new`.
+mod application;
 
 /// Returns whether the node has left, or was permanently declared down.
 const fn has_stopped(status: Status) -> bool {

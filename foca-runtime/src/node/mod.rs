@@ -5,13 +5,11 @@ mod extension;
 pub(crate) mod faults;
 mod isolation;
 pub(crate) mod leave;
-mod metadata;
 pub(crate) mod name_conflict;
 mod overload_log;
 pub(crate) mod probe_failures;
 mod reject_log;
 mod rollback;
-mod seeds;
 mod slow_network;
 
 use std::fmt;
@@ -484,6 +482,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         std::mem::take(&mut self.diagnostics.probe_failures.has_new)
     }
 }
+
+// After the main `impl`, so that the documentation of `Node` opens with `new`.
+mod metadata;
+mod seeds;
 
 /// Lowers `datagram_bytes_max` to the limit of a transport.
 pub(crate) fn limit_datagrams(config: Config, limit: Option<usize>) -> Result<Config, ConfigError> {
