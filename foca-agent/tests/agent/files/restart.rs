@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use crate::support::harness::{Agent, TIMEOUT, command, directory, wait_until};
+use crate::support::harness::{Agent, HANG_TIMEOUT, TIMEOUT, command, directory, wait_until};
 use crate::support::http::get;
 
 const OLD_LIST: &str = "127.0.0.9:1\n";
@@ -111,19 +111,24 @@ fn unwritable_old_list_fails_at_startup() {
 fn http_lists_wait_for_the_join() {
     let directory = directory("restart-http");
     for path in ["/v1/members", "/v1/targets?port=1"] {
-        let seed = paused_seed(&directory);
-        let start = Instant::now();
-        let agent = restart(&directory, seed.addr, "", "");
-        assert!(is_joining(&agent));
-        thread::scope(|scope| {
-            scope.spawn(|| {
-                thread::sleep(Duration::from_millis(200));
-                seed.signal("CONT");
+        // On a busy machine the join can outlast the delay, so a late failure is retried.
+        wait_until(HANG_TIMEOUT, "a list with the seed", || {
+            let seed = paused_seed(&directory);
+            let start = Instant::now();
+            let agent = restart(&directory, seed.addr, "", "");
+            assert!(is_joining(&agent));
+            let list = thread::scope(|scope| {
+                scope.spawn(|| {
+                    thread::sleep(Duration::from_millis(200));
+                    seed.signal("CONT");
+                });
+                get(&agent, path)
             });
-            let list = get(&agent, path);
-            // On a busy machine the join can outlast the delay.
+
+            let has_seed = list.contains(&seed.addr.to_string());
             let is_late = start.elapsed() >= Duration::from_secs(2);
-            assert!(list.contains(&seed.addr.to_string()) || is_late, "{list}");
+            assert!(has_seed || is_late, "{list}");
+            has_seed.then_some(())
         });
     }
 }
