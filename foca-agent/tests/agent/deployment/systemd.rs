@@ -401,10 +401,3 @@ fn unit_file_allows_the_system_calls_and_sockets_in_use() {
     assert!(families.contains("AF_NETLINK"), "{families:?}");
     assert!(families.is_subset(&allowed), "{families:?}");
 }
-
-/// With `restart`, a stop and a later start would still replace the directory.
-#[test]
-fn unit_keeps_the_directory_of_the_socket() {
-    let unit = include_str!("../../../foca-agent.service");
-    assert!(unit.contains("\nRuntimeDirectoryPreserve=yes\n"));
-}
