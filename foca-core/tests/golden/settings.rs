@@ -1,23 +1,16 @@
-//! Stored `Settings`. Each release wrote its own file: `Config::wan` with a rate limit and damping.
+//! Stored `Settings`: `Config::wan` with a rate limit and damping. Each file is named after the
+//! first release that wrote it.
 
 use foca_core::Config;
 use serde_json::Value;
 
-const LATEST: &str = include_str!("settings/6c314f33.json");
+const LATEST: &str = include_str!("settings/4d38bf09.json");
 
-const RELEASES: [&str; 13] = [
+const RELEASES: [&str; 5] = [
     include_str!("settings/52e86ea.json"),
     include_str!("settings/4434260.json"),
     include_str!("settings/e907e2d.json"),
     include_str!("settings/10fdcd36.json"),
-    include_str!("settings/4d38bf09.json"),
-    include_str!("settings/150e3f15.json"),
-    include_str!("settings/f4034b84.json"),
-    include_str!("settings/585a2ea1.json"),
-    include_str!("settings/0856805f.json"),
-    include_str!("settings/982e5914.json"),
-    include_str!("settings/d79a4ebe.json"),
-    include_str!("settings/1bcf7847.json"),
     LATEST,
 ];
 
