@@ -41,13 +41,19 @@ ROUND_TRIPS_MS = {
 }
 
 # The events in which an agent starts.
-STARTS = ["join", "restart", "reboot"]
-FAILURES = ["crash", "power-off", "pause", "partition", "stalls"]
+STARTS = ["join", "restart", "reboot", "late-seed", "cold-start"]
+STALLS = ["stalls", "thrashing", "stalls-in-turn"]
+FAILURES = ["crash", "power-off", "pause", "partition", *STALLS]
 UNSTEADY_LINKS = ["bufferbloat", "blackouts", "blip"]
 EVENTS = [*STARTS, "device-reboot", "tag-change", "leave", *FAILURES, *UNSTEADY_LINKS, "nothing"]
 # These have the most variants, so they are drawn more often.
 EVENTS += ["join", "join", "blip", "stalls", "nothing"]
-OUTAGE_PERIODS: dict[str, list[float]] = {"blip": [3, 4, 4, 6, 8], "stalls": [3, 4.5, 4.5]}
+OUTAGE_PERIODS: dict[str, list[float]] = {
+    "blip": [3, 4, 4, 6, 8],
+    "stalls": [3, 4.5, 4.5],
+    "thrashing": [3, 4.5],
+    "stalls-in-turn": [3, 4],
+}
 
 
 @dataclass(frozen=True)
@@ -72,17 +78,23 @@ class Case:
     outage_periods: float
     timer_delay_percent: int
     user_events_per_period: float
+    pause_tolerance_periods: int
     firewall: str | None = None
 
     @property
-    def is_good_lan(self) -> bool:
-        """Whether the preset is `lan`, and the links are good apart from the event."""
+    def has_good_links(self) -> bool:
+        """Whether the links are good apart from the event."""
         faults = [self.loss_percent, self.uplink_kbit, self.downlink_kbit, self.firewall]
-        return self.preset == "lan" and self.round_trip_ms < 100 and not any(faults)
+        return self.round_trip_ms < 100 and not self.is_far and not any(faults)
+
+    @property
+    def is_good_lan(self) -> bool:
+        return self.preset == "lan" and self.has_good_links
 
     @property
     def has_healthy_majority(self) -> bool:
-        return self.is_good_lan and 2 * self.affected < self.agents
+        is_minority = self.event != "stalls-in-turn" and 2 * self.affected < self.agents
+        return self.is_good_lan and is_minority
 
     @property
     def is_far(self) -> bool:
@@ -150,6 +162,26 @@ RULES = [
         25,
         "a healthy majority must have a leader",
     ),
+    # This allows for each of six candidates to be replaced once, after a stall of four periods.
+    Rule(
+        "ticks_lost",
+        lambda case: case.is_good_lan and case.event in STALLS,
+        25,
+        "stalls must not keep losing jobs",
+    ),
+    Rule(
+        "ticks_repeated",
+        lambda case: case.has_good_links and case.event in [*STALLS, "late-seed"],
+        0,
+        "a stall, or a seed that appears within the join timeout, must not repeat a job",
+    ),
+    # A longer list of seeds takes several rounds.
+    Rule(
+        "seconds_with_unready_agents",
+        lambda case: case.has_good_links and case.event == "cold-start" and case.agents <= 16,
+        1.5,
+        "seeds must not wait for each other",
+    ),
 ]
 
 TRADE_OFFS = [
@@ -200,6 +232,8 @@ def margins(case: Case) -> dict[str, Margin]:
         "seconds_with_unready_agents": time,
         "seconds_without_leader": time,
         "seconds_with_two_leaders": time,
+        "ticks_lost": Margin(1.5, 3),
+        "ticks_repeated": Margin(1.5, 1),
         "false_downs": Margin(2, 0.5),
         "false_downs_within_group": Margin(2, 0.5),
         "user_event_seconds_median": delay,
@@ -236,12 +270,15 @@ def draw(number: int, agents: int | None) -> Case:
         peer_tag_bytes=0,
         uplink_kbit=pick([0, 0, 1_000, 64]),
         # A simulated downlink would stop together with its host.
-        downlink_kbit=0 if event in ("pause", "stalls") else pick(downlinks),
+        downlink_kbit=0 if event in ("pause", *STALLS) else pick(downlinks),
         departed=pick([0, 0, 2]),
         outage_periods=pick(OUTAGE_PERIODS.get(event, [0])),
         timer_delay_percent=pick([0, 0, 2, 5]),
         user_events_per_period=pick([0, 0, 0, 0.25]),
+        pause_tolerance_periods=pick([0, 5] if event in STALLS else [0, 0, 0, 5]),
     )
+    if event == "cold-start":
+        case = replace(case, devices=0, joins_through_device=False, members_max=0, departed=0)
 
     # Independent draws would seldom give the conditions that the rules and these faults need.
     unlimited = replace(case, uplink_kbit=0, downlink_kbit=0)
@@ -252,9 +289,14 @@ def draw(number: int, agents: int | None) -> Case:
     blocked = replace(blocked, joins_through_device=False, members_max=0)
     busy = replace(good_lan, user_events_per_period=200 // agents, loss_percent=pick([10, 25, 25]))
     fetching = replace(good_lan, affected=1, downlink_kbit=128, peer_tag_bytes=1_000)
+    good_wan = replace(good_lan, preset="wan")
     variants = {
         "blip": [replace(it, affected=agents // 2) for it in (case, good_lan, good_lan)],
         "stalls": [replace(good_lan, affects_leader=True)],
+        "thrashing": [replace(good_lan, affects_leader=True)] * 2,
+        "stalls-in-turn": [good_lan] * 2,
+        "late-seed": [good_lan, good_wan],
+        "cold-start": [good_lan, good_wan, good_wan],
         "join": [case, blocked, fetching],
         "nothing": [blocked, blocked, busy, busy],
     }

@@ -12,6 +12,10 @@ use serde::Deserialize;
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Event {
     Join,
+    /// The affected hosts start, but reach their seed only after [`SEED_DELAY`].
+    LateSeed,
+    /// All agents start within a few seconds, and each has all as its seeds.
+    ColdStart,
     /// The process is killed and starts again at once.
     Restart,
     /// The host is silent for a while, and then starts a new process.
@@ -34,6 +38,10 @@ pub(crate) enum Event {
     /// The affected hosts keep stalling: for half of `outage_periods`, three quarters, and all of
     /// it in turn.
     Stalls,
+    /// The affected hosts keep stalling for `outage_periods`, with no time to lead in between.
+    Thrashing,
+    /// The candidates stall one after another, for `outage_periods` each.
+    StallsInTurn,
     /// Nothing happens, apart from the firewall and the user events.
     Nothing,
 }
@@ -53,6 +61,15 @@ const UNSTEADY_PERIODS: u32 = 120;
 
 /// Probe periods between the starts of two stalls. A whole number would keep step with the probes.
 const STALL_CYCLE: f64 = 12.35;
+
+/// Probe periods for which a thrashing host runs between two stalls.
+const THRASHING_GAP: f64 = 1.15;
+
+/// Probe periods between the end of one candidate's stall and the start of the next one's.
+const TURN_GAP: f64 = 3.85;
+
+/// It is within the default join timeout.
+const SEED_DELAY: Duration = Duration::from_secs(8);
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -91,6 +108,7 @@ pub(crate) struct Case {
     pub(crate) downlink_kbit: u32,
     firewall: Option<Firewall>,
     outage_periods: f64,
+    pause_tolerance_periods: u32,
     /// How late all timers fire, in percent of the probe period.
     timer_delay_percent: u32,
     /// The rate at which the first seed sends user events.
@@ -148,6 +166,12 @@ impl Case {
     }
 
     pub(crate) fn config(&self) -> Config {
+        let tolerance = self.probe_period() * self.pause_tolerance_periods;
+        let config = self.preset().with(|it| it.pause_tolerance += tolerance);
+        config.expect("a valid tolerance")
+    }
+
+    fn preset(&self) -> Config {
         match self.preset {
             Preset::Fast => Config::fast(),
             Preset::Lan => Config::lan(),
@@ -165,7 +189,7 @@ impl Case {
     }
 
     pub(crate) fn probe_period(&self) -> Duration {
-        self.config().probe_period
+        self.preset().probe_period
     }
 
     pub(crate) fn timer_delay(&self) -> Duration {
@@ -176,10 +200,15 @@ impl Case {
     pub(crate) fn unsteady_time(&self) -> Duration {
         let is_repeated = matches!(
             self.event,
-            Event::Bufferbloat | Event::Blackouts | Event::Stalls
+            Event::Bufferbloat | Event::Blackouts | Event::Stalls | Event::Thrashing
         );
-        if is_repeated || self.firewall.is_some() {
+        if self.event == Event::StallsInTurn {
+            // The lead must have time to go round more than once.
+            self.probe_period() * UNSTEADY_PERIODS * 5
+        } else if is_repeated || self.firewall.is_some() {
             self.probe_period() * UNSTEADY_PERIODS
+        } else if self.event == Event::LateSeed {
+            SEED_DELAY
         } else {
             self.probe_period().mul_f64(self.outage_periods)
         }
@@ -214,6 +243,7 @@ impl Case {
         let is_cut = match self.event {
             Event::Blackouts => (10.0..12.0 + (periods / 30.0).floor()).contains(&(periods % 30.0)),
             Event::Blip => periods < self.outage_periods,
+            Event::LateSeed => true,
             _ => false,
         };
         if self.event == Event::Bufferbloat {
@@ -229,13 +259,26 @@ impl Case {
         [down, up]
     }
 
-    /// Returns whether the affected hosts are stalled, at a time after the start of the event.
-    pub(crate) fn is_stalled_at(&self, time: Duration) -> bool {
+    /// Returns the hosts that are stalled, at a time after the start of the event.
+    pub(crate) fn stalled_at(&self, time: Duration) -> Vec<u16> {
         let periods = time.div_duration_f64(self.probe_period());
-        let share = [0.5, 0.75, 1.0][(periods / STALL_CYCLE) as usize % 3];
-        self.event == Event::Stalls
-            && time < self.unsteady_time()
-            && periods % STALL_CYCLE < self.outage_periods * share
+        let outage = self.outage_periods;
+        let (hosts, length, cycle) = match self.event {
+            Event::Stalls => {
+                let share = [0.5, 0.75, 1.0][(periods / STALL_CYCLE) as usize % 3];
+                (self.affected(), outage * share, STALL_CYCLE)
+            }
+            Event::Thrashing => (self.affected(), outage, outage + THRASHING_GAP),
+            Event::StallsInTurn => {
+                let cycle = outage + TURN_GAP;
+                let candidates: Vec<_> = self.hosts().filter(|it| self.is_candidate(*it)).collect();
+                let host = candidates[(periods / cycle) as usize % candidates.len()];
+                (host..host + 1, outage, cycle)
+            }
+            _ => return Vec::new(),
+        };
+        let is_stalled = time < self.unsteady_time() && periods % cycle < length;
+        hosts.filter(|_| is_stalled).collect()
     }
 
     /// Returns the two groups of hosts between which the firewall drops all datagrams.

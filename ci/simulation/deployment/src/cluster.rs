@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::Event;
-use foca_runtime::{Handle, NodeId, View};
+use foca_runtime::{Election, Handle, NodeId, View};
 use foca_sim_network::Network;
 
 use crate::case::Case;
@@ -25,8 +25,8 @@ pub(crate) struct Cluster {
     running: BTreeMap<SocketAddr, Process>,
     /// The agents that are leaving gracefully, or have left.
     leavers: BTreeSet<SocketAddr>,
-    /// Whether the affected hosts are in one of their repeated stalls.
-    is_stalled: bool,
+    /// The hosts that are in one of their repeated stalls.
+    stalled: BTreeSet<SocketAddr>,
 }
 
 pub(crate) fn addr(host: u16) -> SocketAddr {
@@ -41,11 +41,11 @@ impl Cluster {
             case,
             running: BTreeMap::new(),
             leavers: BTreeSet::new(),
-            is_stalled: false,
+            stalled: BTreeSet::new(),
         }
     }
 
-    pub(crate) fn start(&mut self, host: u16, seed: u16) {
+    pub(crate) fn start(&mut self, host: u16, seeds: impl IntoIterator<Item = u16>) {
         let now = self.network.now();
         let generation = now.as_micros() / 1_000 + 1;
         let start = Start {
@@ -56,7 +56,7 @@ impl Cluster {
             } else {
                 self.case.device_config()
             },
-            seed: addr(seed),
+            seeds: seeds.into_iter().map(addr).collect(),
             random_seed: self.case.random_seed << 48 | generation << 16 | u64::from(host),
         };
         let (program, version) = if self.case.is_agent(host) {
@@ -112,14 +112,14 @@ impl Cluster {
             self.network.heal();
         }
 
-        self.is_stalled = self.case.is_stalled_at(time);
-        for addr in self.case.affected().map(addr) {
-            if self.is_stalled {
-                self.network.pause(&addr);
-            } else if self.running.contains_key(&addr) {
-                self.network.resume(&addr);
-            }
+        let stalled = self.case.stalled_at(time).into_iter().map(addr).collect();
+        for addr in self.stalled.difference(&stalled) {
+            self.network.resume(addr);
         }
+        for addr in &stalled {
+            self.network.pause(addr);
+        }
+        self.stalled = stalled;
     }
 
     /// Runs the network, and then ends the processes that have finished leaving.
@@ -168,11 +168,16 @@ impl Cluster {
         staying.filter_map(|(_, host)| host.agent())
     }
 
-    /// Counts the agents that act as the leader, which a stalled one cannot.
-    pub(crate) fn leaders(&self) -> usize {
+    /// Iterates over the candidates that can act, which a stalled one cannot.
+    pub(crate) fn running_candidates(&self) -> impl Iterator<Item = (SocketAddr, &Election)> {
         self.agents()
-            .filter(|agent| !(self.is_stalled && self.is_affected(&agent.id)))
-            .filter_map(|agent| agent.election.as_ref()?.leadership())
+            .filter_map(|agent| Some((agent.id.socket_addr(), agent.election.as_ref()?)))
+            .filter(|(addr, _)| !self.stalled.contains(addr))
+    }
+
+    pub(crate) fn leaders(&self) -> usize {
+        self.running_candidates()
+            .filter_map(|(_, election)| election.leadership())
             .count()
     }
 

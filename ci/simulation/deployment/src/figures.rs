@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::cluster::Cluster;
 use crate::host::Agent;
+use crate::ticks::Ticks;
 use crate::user_events::Stream;
 
 /// The views and leaders are inspected this many times in a probe period.
@@ -33,6 +34,8 @@ pub(crate) struct Figures {
     seconds_with_unready_agents: f64,
     seconds_without_leader: f64,
     seconds_with_two_leaders: f64,
+    ticks_lost: usize,
+    ticks_repeated: usize,
     /// How often the average agent has reported a process as down that had not failed.
     false_downs: f64,
     /// Those in which the event affects both the agent and the process, or neither.
@@ -117,6 +120,7 @@ pub(crate) fn measure(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> Figu
     let mut figures = Figures::default();
     let mut observers: Vec<_> = cluster.agents().map(Observer::new).collect();
     let mut user_events = Stream::new(cluster);
+    let mut ticks = Ticks::default();
     let step = case.probe_period() / SAMPLES_PER_PERIOD;
     let mut time = Duration::ZERO;
     while time < case.unsteady_time() + case.settling_time() {
@@ -125,6 +129,7 @@ pub(crate) fn measure(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> Figu
         cluster.run_for(step);
         user_events.receive(cluster);
         time += step;
+        ticks.run(cluster, time);
 
         let seconds = [
             &mut figures.seconds_with_incomplete_views,
@@ -142,6 +147,8 @@ pub(crate) fn measure(cluster: &mut Cluster, traffic: &RefCell<Traffic>) -> Figu
     let Traffic { sent, received } = traffic.take();
     let unconverged = wait_for_convergence(cluster, &mut observers);
     Figures {
+        ticks_lost: ticks.lost(),
+        ticks_repeated: ticks.repeated(),
         user_event_seconds_median: user_events.delay(50),
         user_event_seconds_p99: user_events.delay(99),
         user_events_lost_percent: user_events.lost_percent(),

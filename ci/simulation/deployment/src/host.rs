@@ -35,7 +35,7 @@ pub(crate) struct Start {
     pub(crate) now: Instant,
     pub(crate) id: NodeId,
     pub(crate) config: Config,
-    pub(crate) seed: SocketAddr,
+    pub(crate) seeds: Vec<SocketAddr>,
     pub(crate) random_seed: u64,
 }
 
@@ -46,7 +46,7 @@ impl Program {
             .config(start.config)
             .plaintext(Plaintext::Send)
             .random_seed(start.random_seed)
-            .seeds([start.seed])
+            .seeds(start.seeds)
             .tags(tags);
         let driver = DriverMachine::start(config, start.now).expect("a valid configuration");
         let handle = driver.handle();
@@ -68,7 +68,7 @@ impl Program {
             seed: start.random_seed,
         };
         let mut foca = Foca::new(setup, start.now).expect("a valid configuration");
-        let announced = foca.announce(start.now, &start.seed);
+        let announced = foca.announce(start.now, &start.seeds[0]);
         announced.expect("the seed is another host");
         Self::Device(Box::new(foca))
     }

@@ -8,6 +8,7 @@ mod cluster;
 mod downlink;
 mod figures;
 mod host;
+mod ticks;
 mod user_events;
 
 use std::error::Error;
@@ -19,6 +20,9 @@ use crate::cluster::{Cluster, addr};
 use crate::downlink::Downlink;
 use crate::figures::Traffic;
 
+/// The time over which the agents of a cold start are spread.
+const COLD_START_TIME: Duration = Duration::from_secs(4);
+
 fn main() -> Result<(), Box<dyn Error>> {
     let case = std::env::args().nth(1).ok_or("expected a case")?;
     let case: Case = serde_json::from_str(&case)?;
@@ -27,8 +31,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     // would hide the event's.
     let mut cluster = Cluster::new(case);
     for host in case.hosts().chain(case.departed()) {
-        if case.event != Event::Join || !case.affected().contains(&host) {
-            cluster.start(host, case.first_seed());
+        let starts_later = match case.event {
+            Event::Join | Event::LateSeed => case.affected().contains(&host),
+            Event::ColdStart => true,
+            _ => false,
+        };
+        if !starts_later {
+            cluster.start(host, [case.first_seed()]);
         }
     }
     cluster.network.run_for(case.settling_time());
@@ -50,10 +59,15 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn interrupt(cluster: &mut Cluster, case: &Case) {
     let affected = case.affected();
     let outage = match case.event {
-        Event::Join | Event::TagChange | Event::Leave | Event::Stalls | Event::Nothing => {
-            Duration::ZERO
-        }
-        Event::Bufferbloat | Event::Blackouts | Event::Blip => {
+        Event::Join
+        | Event::TagChange
+        | Event::Leave
+        | Event::ColdStart
+        | Event::Stalls
+        | Event::Thrashing
+        | Event::StallsInTurn
+        | Event::Nothing => Duration::ZERO,
+        Event::Bufferbloat | Event::Blackouts | Event::Blip | Event::LateSeed => {
             affected.for_each(|host| cluster.network.set_place(&addr(host), 1));
             Duration::ZERO
         }
@@ -95,11 +109,25 @@ fn recover(cluster: &mut Cluster, case: &Case) {
         cluster.network.cut(&outside, &inside);
     }
 
+    if case.event == Event::ColdStart {
+        for host in 0..case.agents {
+            cluster.run_for(COLD_START_TIME / case.agents.into());
+            cluster.start(host, 0..case.agents);
+        }
+    } else if case.event == Event::LateSeed {
+        // A process sends its first request as it starts.
+        cluster.update_faults(Duration::ZERO);
+    }
+
     for host in case.affected() {
         cluster.network.set_access(&addr(host), case.uplink());
         match case.event {
-            Event::Join | Event::Restart | Event::Reboot | Event::DeviceReboot => {
-                cluster.start(host, case.later_seed());
+            Event::Join
+            | Event::LateSeed
+            | Event::Restart
+            | Event::Reboot
+            | Event::DeviceReboot => {
+                cluster.start(host, [case.later_seed()]);
             }
             Event::TagChange => cluster.change_tags(host),
             Event::Pause => cluster.network.resume(&addr(host)),
@@ -110,7 +138,10 @@ fn recover(cluster: &mut Cluster, case: &Case) {
             | Event::Bufferbloat
             | Event::Blackouts
             | Event::Blip
+            | Event::ColdStart
             | Event::Stalls
+            | Event::Thrashing
+            | Event::StallsInTurn
             | Event::Nothing => {}
         }
         cluster.network.with(&addr(host), |host, _| {
