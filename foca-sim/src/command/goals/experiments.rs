@@ -98,9 +98,9 @@ experiments! {
     "slow-100ms-8-of-128": "slow-100ms", &[], 20, SLOW;
     "slow-150ms-1-of-100": "slow-100ms", SLOW_ONE, 20, SLOW;
     "slow-crashes": "slow-crashes", &[], 20, SLOW_CRASHES;
-    "blocked-crashes": "blocked-crashes", &[], 60, &crashes_among(None, None);
-    "lossy-crashes": "lossy-crashes", &[], 60, &crashes_among(Some(10.0), Some(522.0));
-    "cut-crashes": "cut-crashes", &[], 60, &crashes_among(Some(10.0), Some(200.0));
+    "blocked-crashes": "blocked-crashes", &[], 60, &crashes_among(11.0, None);
+    "lossy-crashes": "lossy-crashes", &[], 60, &crashes_among(10.0, Some(522.0));
+    "cut-crashes": "cut-crashes", &[], 60, &crashes_among(10.0, Some(200.0));
     "starved-16-of-128": "starved", &[], 20, STARVED;
     "rolling-crash-restart-128": "rolling-crash-restart", &[], 10, ROLLING_CRASH_RESTART;
     "joiner-10": "newcomer", &["nodes=10"], 100, &joiner(None, 0.2);
@@ -252,10 +252,10 @@ const ROLLING_CRASH_RESTART: &[Target] = &[
 
 /// Returns the performance targets for detecting crashes that happen while other members are
 /// degraded.
-const fn crashes_among(p99_goal: Option<f64>, bytes_goal: Option<f64>) -> [Target; 4] {
+const fn crashes_among(p99_goal: f64, bytes_goal: Option<f64>) -> [Target; 4] {
     [
         info("first Down, median, s", |runs| first(runs, median)),
-        row("first Down, 99th percentile, s", p99_goal, |runs| {
+        target("first Down, 99th percentile, s", p99_goal, |runs| {
             first(runs, p99)
         }),
         info("false declarations, mean", declarations),
