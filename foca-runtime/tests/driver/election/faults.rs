@@ -96,8 +96,13 @@ impl Workers {
         });
     }
 
-    /// Stalls the first worker until a timer is 2 s late and a peer suspects it. Then it recovers.
+    /// Stalls the first worker, and lets it recover.
     fn stall_first(&mut self) {
+        self.stall_first_and_run(10 * SECOND);
+    }
+
+    /// Stalls the first worker until a timer is 2 s late and a peer suspects it. Then all run.
+    fn stall_first_and_run(&mut self, time: Duration) {
         let peer = self.members[1].handle.clone();
         let others = &mut self.members[1..].iter_mut().collect::<Vec<_>>();
         let due = self
@@ -108,7 +113,7 @@ impl Workers {
             let first = peer.member(Net::addr(0)).expect("a member");
             now >= due + 2 * SECOND && first.state == State::Suspect
         });
-        self.run(10 * SECOND);
+        self.run(time);
     }
 
     /// Cuts the first worker off until a peer suspects it, and lets it recover.
@@ -844,6 +849,50 @@ fn leader_stays_after_stalls_that_are_rare_or_tolerated() {
         assert_eq!(workers.members[0].handle.driver_stats().stalls, 2);
         assert_eq!(workers.leader().0, leader, "{gap} s apart");
     }
+}
+
+/// Rule: LEAD-12
+#[test]
+fn leader_steps_down_once_in_a_series_unless_it_has_no_time_to_lead() {
+    // The seconds before two further stalls, those between them, and who leads afterwards.
+    for (calm, gap, leader) in [(0, 10, 0), (550, 10, 0), (600, 10, 1), (0, 1, 1)] {
+        let mut workers = Workers::with_tolerance(3, SECOND);
+        workers.stall_first();
+        workers.stall_first();
+        for n in [1, 2] {
+            assert_eq!(workers.leader().0, n);
+            workers.members[n].handle.election(is_worker).step_down();
+            workers.run(3 * SECOND);
+        }
+
+        workers.run(calm * SECOND);
+        workers.stall_first_and_run(gap * SECOND);
+        workers.stall_first();
+        assert_eq!(workers.leader().0, leader, "{calm} s, {gap} s");
+    }
+}
+
+/// Rule: LEAD-12
+#[test]
+fn tolerated_stalls_count_only_if_they_leave_no_time_to_lead() {
+    for (gap, leader) in [(1, 1), (3, 0)] {
+        let mut workers = Workers::with_tolerance(3, 10 * SECOND);
+        workers.stall_first_and_run(gap * SECOND);
+        workers.stall_first();
+        assert_eq!(workers.leader().0, leader, "{gap} s apart");
+    }
+}
+
+/// Rule: LEAD-12
+#[test]
+fn leader_stays_if_no_member_has_time_to_lead() {
+    let mut workers = Workers::with_tolerance(3, 5 * SECOND);
+    for _ in 0..10 {
+        workers.net.run(&mut [], 4 * SECOND);
+        workers.run(SECOND);
+    }
+    workers.run(5 * SECOND);
+    assert_eq!(workers.leader().0, 0);
 }
 
 /// Rule: LEAD-12
