@@ -213,6 +213,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             || self.schedule.resolve(seed) == own && seed.to_socket_addr().is_some_and(is_loopback)
     }
 
+    /// Returns whether this node is among its own seeds.
+    pub(crate) fn is_own_seed(&self, foca: &Foca<I, C, B>) -> bool {
+        self.schedule.iter().any(|seed| self.is_self(foca, seed))
+    }
+
     /// Sends join requests to the seeds that do not lead to an active member.
     fn announce_to_seeds(&mut self, now: Instant, foca: &mut Foca<I, C, B>, seeds: Vec<I::Addr>) {
         for seed in seeds {

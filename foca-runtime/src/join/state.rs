@@ -87,9 +87,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         let announcer = &mut self.announcer;
         match signal {
             JoinSignal::Feed { from, is_newcomer } => {
-                // Its list may still grow, so `finish_handshakes` keeps waiting.
                 if is_newcomer {
                     self.has_newcomer_feed = true;
+                    // Its list may still grow, so `finish_handshakes` keeps waiting. But seeds that
+                    // start together would only wait for each other.
+                    if announcer.is_own_seed(foca) {
+                        announcer.schedule.confirm(from.addr());
+                    }
                     return;
                 }
                 announcer.schedule.confirm(from.addr());

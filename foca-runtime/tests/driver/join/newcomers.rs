@@ -242,3 +242,35 @@ fn seed_that_finds_no_cluster_delays_a_newcomer_only_briefly() {
         "{elapsed:?}"
     );
 }
+
+/// Rule: JOIN-11
+#[test]
+fn only_a_seed_skips_the_wait_for_a_joining_seed() {
+    for (seeds, is_ready) in [(&[0, 1][..], true), (&[0], false), (&[0, 1, DEAD], false)] {
+        let net = Net::new();
+        let mut members = vec![start(&net, 0, &[DEAD])];
+        run(&net, &mut members, 5 * SECOND);
+        members.push(start(&net, 1, seeds));
+        // A retry of the first member, which would end the wait too, takes at least 62 ms.
+        run(&net, &mut members, SECOND * 6 / 100);
+        let readiness = members[1].handle.readiness();
+        assert_eq!(readiness.is_ready(), is_ready, "{seeds:?}: {readiness}");
+    }
+}
+
+/// Rule: JOIN-11
+#[test]
+fn seeds_that_start_one_after_another_are_ready_at_once() {
+    let net = Net::new();
+    let mut members = Vec::new();
+    for n in 0..8 {
+        let seeds = (0..8).map(Net::addr);
+        members.push(net.member_with(n, |config| config.config(Config::wan()).seeds(seeds)));
+        run(&net, &mut members, SECOND / 2);
+    }
+    run(&net, &mut members, SECOND);
+    for member in &members {
+        assert_eq!(member.handle.readiness(), Readiness::Ready);
+        assert_eq!(member.handle.members_count(), 7);
+    }
+}
