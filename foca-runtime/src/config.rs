@@ -380,6 +380,7 @@ impl<I: Addressable, C> CommonConfig<I, C> {
         let seeds = self.seeds.iter().map(normalize);
         let names = std::mem::take(&mut self.seed_names);
         let mut schedule = SeedSchedule::new(now, seeds, names, self.seed_period, random);
+        schedule.last_call = now + self.join_timeout / 10 * 9;
         let is_saved = |addr| self.saved_seeds.contains(&addr);
         let is_saved = |seed: &&I::Addr| seed.to_socket_addr().is_some_and(is_saved);
         schedule.saved = self.seeds.iter().filter(is_saved).map(normalize).collect();

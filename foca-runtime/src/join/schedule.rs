@@ -41,6 +41,9 @@ pub(crate) struct SeedSchedule<A> {
     /// Index of the seed with which the next round of join requests starts.
     cursor: usize,
     due: Option<Instant>,
+    /// When a lone node tries once more, whatever its backoff. That is shortly before the join
+    /// timeout, at which it would be ready alone.
+    pub(crate) last_call: Instant,
     status: Status,
     /// Number of rounds of join requests since the node's status changed or a seed departed, which
     /// determines the backoff.
@@ -94,6 +97,7 @@ impl<A: Clone + Ord> SeedSchedule<A> {
             is_lookup_due: false,
             cursor: 0,
             due,
+            last_call: now,
             status: Status::Alone,
             attempts: 0,
             period,
@@ -334,7 +338,14 @@ impl<A: Clone + Ord> SeedSchedule<A> {
                 return;
             }
         };
-        self.due = Some(now + self.jittered(pause).max(INTERVAL_MIN));
+
+        let mut due = now + self.jittered(pause).max(INTERVAL_MIN);
+        if self.status == Status::Alone && now < self.last_call && self.last_call < due {
+            due = self.last_call;
+            // An extra round must not double the pause for a seed that appears just after it.
+            self.attempts = rounds;
+        }
+        self.due = Some(due);
     }
 
     /// Returns a random duration between half and all of `pause`.

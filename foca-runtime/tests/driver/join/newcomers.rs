@@ -274,3 +274,44 @@ fn seeds_that_start_one_after_another_are_ready_at_once() {
         assert_eq!(member.handle.members_count(), 7);
     }
 }
+
+/// Rule: JOIN-13
+#[test]
+fn lone_nodes_find_a_seed_that_appears_shortly_before_the_join_timeout() {
+    for preset in [Config::lan(), Config::wan()] {
+        let net = Net::new();
+        let start = |n| net.member_with(n, |it| it.config(preset.clone()).seeds([Net::addr(0)]));
+        let mut members: Vec<_> = (1..=10).map(start).collect();
+        run(&net, &mut members, SECOND * 88 / 10);
+        members.push(start(0));
+        run(&net, &mut members, SECOND);
+        assert_eq!(members[10].handle.members_count(), 10);
+    }
+}
+
+/// Rule: JOIN-13
+#[test]
+fn only_a_lone_node_makes_a_last_attempt_and_only_one() {
+    // The seeds, the join timeout in seconds, and whether an attempt falls on the ninth second.
+    for (seeds, timeout, is_retried) in [
+        (&[DEAD][..], 10, true),
+        (&[DEAD, 0], 10, false),
+        (&[DEAD], 60, false),
+    ] {
+        let net = Net::new();
+        let _dead = net.io(DEAD);
+        let node = net.member_with(1, |config| {
+            let config = config.config(Config::lan()).join_timeout(timeout * SECOND);
+            config.seeds(seeds.iter().copied().map(Net::addr))
+        });
+        let mut members = [start(&net, 0, &[]), node];
+        let mut attempts_in = |micros| {
+            run(&net, &mut members, Duration::from_micros(micros));
+            net.socket(DEAD, |socket| socket.inbox.drain(..).count())
+        };
+        // The network takes a millisecond.
+        attempts_in(9_000_999);
+        assert_eq!(attempts_in(1), usize::from(is_retried), "{seeds:?}");
+        assert!(attempts_in(3_000_000) <= usize::from(!is_retried));
+    }
+}
