@@ -190,6 +190,9 @@ impl State {
     /// Returns the saved peers of the same address family as `bound`.
     pub(crate) fn seeds(&self, bound: SocketAddr) -> Vec<SocketAddr> {
         let mut seeds = self.members.clone();
+        // Once one peer has returned after an outage, `members` lacks those that are still expected.
+        let expected = self.active.iter().map(|peer| peer.addr);
+        seeds.extend(expected.filter(|addr| !self.members.contains(addr)));
         seeds.retain(|seed| seed.is_ipv4() == bound.is_ipv4());
         seeds
     }
@@ -310,6 +313,24 @@ mod tests {
             assert_eq!((state.members.len(), state.down.len()), (peers, peers));
             assert_eq!(state.active.len(), peers);
             assert_eq!(state.tags["drain"], "x");
+        }
+    }
+
+    #[test]
+    fn expected_peer_is_a_seed_unless_it_is_listed_unreachable_or_foreign() {
+        let (listed, expected) = ("127.0.0.9:1", "127.0.0.9:3");
+        for (addr, name, seeds) in [
+            (expected, "a", &[listed, expected][..]),
+            (listed, "a", &[listed]),
+            ("[::1]:3", "a", &[listed]),
+            (expected, "b", &[]),
+        ] {
+            let mut state = state("1");
+            state.active[0].addr = addr.parse().unwrap();
+            state.claim(owner(None, Some("a")));
+            state.claim(owner(None, Some(name)));
+            let seeds: Vec<SocketAddr> = seeds.iter().map(|it| it.parse().unwrap()).collect();
+            assert_eq!(state.seeds(([127, 0, 0, 1], 1).into()), seeds);
         }
     }
 

@@ -118,3 +118,19 @@ fn active_peer_stays_saved_across_restarts_until_it_is_forgotten() {
         );
     }
 }
+
+#[test]
+fn agent_joins_through_a_peer_that_it_only_expects() {
+    let cluster = TestCluster::new("expected");
+    let (peer, _) = cluster.start("db2", &[]);
+    let path = cluster.directory.join("state");
+    let state = json!({
+        "members": [],
+        "active": [{"addr": peer.addr, "generation": 1, "tags": {"name": "db2"}}],
+        "down": [],
+        "tags": {},
+    });
+    fs::write(&path, state.to_string()).expect("a file");
+    let (agent, _) = cluster.start("db1", &["--state", path.to_str().expect("UTF-8")]);
+    agent.wait_for_file(&[agent.addr, peer.addr]);
+}
