@@ -27,6 +27,7 @@ use crate::cli::args::AgentOptions;
 use crate::context::Context;
 use crate::faults::{RaisedFault, raise};
 use crate::util::join_delay::JoinDelay;
+use crate::util::ready::Ready;
 use crate::util::thread::unblock;
 use directory::Directory;
 use listener::{CHECK_INTERVAL, Listener};
@@ -135,7 +136,7 @@ impl Control {
     }
 
     /// Serves requests until the future is dropped.
-    pub(crate) async fn serve(self, service: StatusService, context: Context) {
+    pub(crate) async fn serve(self, service: StatusService, context: Context, ready: Ready) {
         let (path, listener) = self.into_bound().await;
         let _link = PidLink::create(&path);
         info!("control socket at {}", path.display());
@@ -143,8 +144,7 @@ impl Control {
         limits.connections_max = CONNECTIONS_MAX;
         limits.body_bytes_max = BODY_BYTES_MAX;
         let rejections = service.rejections();
-        let handle = context.handle.clone();
-        let routes = JoinDelay::new(Routes { service, context }, handle);
+        let routes = JoinDelay::new(Routes { service, context }, ready);
         serve(listener, routes, limits, rejections).await;
     }
 }

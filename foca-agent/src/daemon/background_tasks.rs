@@ -17,7 +17,7 @@ use crate::keyring::rotation::{Rotation, watch};
 use crate::peer_api::dispatcher::Dispatcher;
 use crate::peer_api::status::ActiveTuning;
 use crate::persist::files::Files;
-use crate::persist::writer::WriterTask;
+use crate::persist::writer::{WriterTask, write_when_ready};
 use crate::signals::Hangups;
 use crate::util::tasks::Tasks;
 
@@ -46,8 +46,6 @@ impl Services {
         rotation: Option<Rotation>,
     ) -> Result<Self, Failure> {
         let mut tasks = Tasks::default();
-        let notifier = Notifier::from_env();
-        tasks.spawn(notifier.clone().run(context.handle.clone()));
         if let Some(rotation) = &rotation {
             tasks.spawn(watch(context.handle.clone(), rotation.allowed_plaintext));
         }
@@ -90,7 +88,10 @@ impl Services {
         // Start the writers before the listeners, because the control socket needs the state file's
         // writer, which this stores in `context.tags`.
         let writers = files.spawn_writers(&context.handle, &mut context.tags, &mut tasks);
-        listeners.serve(&context, public, private, &mut tasks)?;
+        let ready = write_when_ready(&writers, &context.handle, &mut tasks);
+        let notifier = Notifier::from_env();
+        tasks.spawn(notifier.clone().run(ready.clone()));
+        listeners.serve(&context, ready, public, private, &mut tasks)?;
 
         let requests = Arc::clone(&context.requests);
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());

@@ -4,7 +4,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 
 use foca_http::{Limits, StatusService, serve};
-use foca_runtime_tokio::{Handle, Transports};
+use foca_runtime_tokio::Transports;
 use tokio::runtime::Builder;
 use tracing::{info, warn};
 
@@ -12,6 +12,7 @@ use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::util::address;
 use crate::util::join_delay::JoinDelay;
+use crate::util::ready::Ready;
 use crate::util::tasks::Tasks;
 use crate::util::thread::spawn_thread;
 
@@ -55,14 +56,14 @@ impl HttpServer {
     pub(crate) fn serve(
         self,
         service: &StatusService,
-        handle: &Handle,
+        ready: Ready,
         tasks: &mut Tasks,
     ) -> Result<(), Failure> {
         info!("serving HTTP at http://{}/", self.addr);
         warn_if_public(self.addr);
         let rejections = service.rejections();
         let service = service.with_host_check(self.addr, self.names);
-        let service = JoinDelay::new(service, handle.clone());
+        let service = JoinDelay::new(service, ready);
         let runtime = Builder::new_current_thread().enable_all().build();
         let started = runtime.and_then(|runtime| {
             let listener = {

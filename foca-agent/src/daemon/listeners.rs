@@ -10,6 +10,7 @@ use crate::context::Context;
 #[cfg(unix)]
 use crate::control::Control;
 use crate::daemon::http::HttpServer;
+use crate::util::ready::Ready;
 use crate::util::tasks::Tasks;
 
 /// The configured listeners, bound but not yet serving.
@@ -49,15 +50,16 @@ impl Listeners {
     pub(crate) fn serve(
         self,
         context: &Context,
+        ready: Ready,
         public: StatusService,
         private: StatusService,
         tasks: &mut Tasks,
     ) -> Result<(), Failure> {
         #[cfg(unix)]
         if let Some(control) = self.control {
-            tasks.spawn(control.serve(private, context.clone()));
+            tasks.spawn(control.serve(private, context.clone(), ready.clone()));
         }
         self.http
-            .map_or(Ok(()), |http| http.serve(&public, &context.handle, tasks))
+            .map_or(Ok(()), |http| http.serve(&public, ready, tasks))
     }
 }

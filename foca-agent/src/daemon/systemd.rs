@@ -14,6 +14,7 @@ use tokio::time::{interval, sleep};
 
 use crate::util::member_names::{few, members, name_or_addr};
 use crate::util::mutex::lock;
+use crate::util::ready::Ready;
 
 /// Minimum interval between `STATUS=` updates.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
@@ -96,12 +97,12 @@ impl Notifier {
 
     /// Sends systemd the readiness notification, membership status updates and watchdog pings,
     /// until the future is dropped.
-    pub(crate) async fn run(self, handle: Handle) {
+    pub(crate) async fn run(self, ready: Ready) {
         if let Some(outbox) = &self.0 {
             join!(
                 outbox.retry(),
-                self.report_ready(&handle),
-                self.report_status(&handle),
+                self.report_ready(ready.clone()),
+                self.report_status(&ready.handle),
                 self.ping_watchdog()
             );
         }
@@ -122,8 +123,10 @@ impl Notifier {
         pending().await
     }
 
-    async fn report_ready(&self, handle: &Handle) {
-        if let Ok(view) = handle.ready().await {
+    async fn report_ready(&self, mut ready: Ready) {
+        if ready.handle.ready().await.is_ok() {
+            ready.wait_for_files().await;
+            let view = ready.handle.view();
             self.send(&format!("READY=1\nSTATUS={}", status(&view)));
         }
     }

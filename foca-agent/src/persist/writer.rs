@@ -8,11 +8,12 @@ use std::{fmt, io};
 use foca_runtime_tokio::Handle;
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use crate::faults::{RaisedFault, raise};
 use crate::metrics::{Counter, FILE_WRITES_DELAYED};
 use crate::persist::atomic_file::AtomicFile;
+use crate::util::ready::{FILES_TIME_MAX, Ready};
 use crate::util::tasks::Tasks;
 use crate::util::thread::unblock;
 
@@ -77,7 +78,7 @@ pub(crate) enum FirstWrite {
 }
 
 /// A background task that rewrites one file whenever the membership changes.
-pub(crate) struct WriterTask(Kind, oneshot::Receiver<()>);
+pub(crate) struct WriterTask(Writer, oneshot::Receiver<()>);
 
 impl WriterTask {
     /// Spawns a task that writes the file whenever members, their states or their tags change.
@@ -99,7 +100,8 @@ impl WriterTask {
                 changes.send_replace(());
             }
         });
-        let (kind, (finish, finished)) = (writer.kind, oneshot::channel());
+        let (finish, finished) = oneshot::channel();
+        let task = Self(writer.clone(), finished);
         let handle = handle.clone();
         tasks.spawn(async move {
             if first == FirstWrite::Now || handle.ready().await.is_ok() {
@@ -107,16 +109,42 @@ impl WriterTask {
             }
             drop(finish);
         });
-        Self(kind, finished)
+        task
     }
 
     /// Waits up to [`FINISH_TIME_MAX`] for the final write. Call this after the node has stopped.
     pub(crate) async fn finish(self) {
-        let Self(kind, finished) = self;
+        let Self(Writer { kind, .. }, finished) = self;
         if timeout(FINISH_TIME_MAX, finished).await.is_err() {
             error!("the {kind} may be out of date: the final write timed out");
         }
     }
+}
+
+/// Spawns a task that writes the member files as soon as the node is ready, whatever their rate
+/// limit, because their readers start then.
+pub(crate) fn write_when_ready(
+    writers: &[WriterTask],
+    handle: &Handle,
+    tasks: &mut Tasks,
+) -> Ready {
+    let (unwritten, written) = watch::channel(());
+    let unwritten = Arc::new(unwritten);
+    for WriterTask(writer, _) in writers {
+        if matches!(writer.kind, Kind::State) {
+            continue;
+        }
+        let (writer, handle, unwritten) = (writer.clone(), handle.clone(), Arc::clone(&unwritten));
+        tasks.spawn(async move {
+            if handle.ready().await.is_ok()
+                && timeout(FILES_TIME_MAX, writer.flush()).await.is_err()
+            {
+                warn!("ready, although a member file is out of date: its disk does not respond");
+            }
+            drop(unwritten);
+        });
+    }
+    Ready::new(handle.clone(), written)
 }
 
 /// A file to write, abstracted for tests.
@@ -277,6 +305,28 @@ impl Inner {
 mod tests {
     use super::*;
     use tokio::time::pause;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_hung_member_file_delays_readiness_and_only_briefly() {
+        for (kind, delay) in [
+            (Kind::Members, FILES_TIME_MAX),
+            (Kind::State, Duration::ZERO),
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let file = AtomicFile::new(&directory.path().join("file")).unwrap();
+            let writer = Writer::new(kind, file, Duration::ZERO, String::new);
+            let _hung_write = writer.inner.lock().await;
+            let writers = [(); 2].map(|()| WriterTask(writer.clone(), oneshot::channel().1));
+            let (handle, mut tasks) = (crate::daemon::node::alone(), Tasks::default());
+
+            let start = Instant::now();
+            let mut ready = write_when_ready(&writers, &handle, &mut tasks);
+            for _ in 0..3 {
+                ready.wait_for_files().await;
+                assert_eq!(start.elapsed().as_secs(), delay.as_secs());
+            }
+        }
+    }
 
     /// A target that records the times of its writes.
     struct Recorder<'a> {

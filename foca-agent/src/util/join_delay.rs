@@ -6,10 +6,12 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use foca_runtime_tokio::Handle;
-use http::Request;
+use foca_http::Body;
+use http::{Request, Response};
 use tokio::time::{Instant, timeout_at};
 use tower_service::Service;
+
+use crate::util::ready::Ready;
 
 /// How long after startup requests can be delayed. Clients allow the agent at least 3 s.
 const DELAY_MAX: Duration = Duration::from_secs(2);
@@ -24,20 +26,24 @@ const PATHS: [&str; 6] = [
     "/v1/targets",
 ];
 
+/// The routes that report readiness.
+const READINESS_PATHS: [&str; 2] = ["/readyz", "/v1/info"];
+
 /// A service that holds requests for [`PATHS`] until the node is ready, so that a new agent does
-/// not present its own list as the cluster's.
+/// not present its own list as the cluster's. It then holds those for [`READINESS_PATHS`] until the
+/// member files are written.
 #[derive(Clone)]
 pub(crate) struct JoinDelay<S> {
     service: S,
-    handle: Handle,
+    ready: Ready,
     deadline: Instant,
 }
 
 impl<S> JoinDelay<S> {
-    pub(crate) fn new(service: S, handle: Handle) -> Self {
+    pub(crate) fn new(service: S, ready: Ready) -> Self {
         Self {
             service,
-            handle,
+            ready,
             deadline: Instant::now() + DELAY_MAX,
         }
     }
@@ -45,7 +51,10 @@ impl<S> JoinDelay<S> {
 
 impl<S> Service<Request<Bytes>> for JoinDelay<S>
 where
-    S: Service<Request<Bytes>, Future: Send> + Clone + Send + 'static,
+    S: Service<Request<Bytes>, Response = Response<Body>, Error: Send, Future: Send>
+        + Clone
+        + Send
+        + 'static,
 {
     type Response = S::Response;
     type Error = S::Error;
@@ -61,9 +70,15 @@ where
         Box::pin(async move {
             // Test the time first, because `ready` takes a lock that a stalled driver may hold.
             if Instant::now() < this.deadline && PATHS.contains(&request.uri().path()) {
-                let _ = timeout_at(this.deadline, this.handle.ready()).await;
+                let _ = timeout_at(this.deadline, this.ready.handle.ready()).await;
             }
-            this.service.call(request).await
+
+            let reports_readiness = READINESS_PATHS.contains(&request.uri().path());
+            let response = this.service.call(request).await?;
+            if reports_readiness && response.status().is_success() {
+                this.ready.wait_for_files().await;
+            }
+            Ok(response)
         })
     }
 }

@@ -7,6 +7,7 @@ pub(crate) mod member_names;
 pub(crate) mod member_ref;
 pub(crate) mod mutex;
 pub(crate) mod near_miss;
+pub(crate) mod ready;
 pub(crate) mod reserved_names;
 pub(crate) mod stdout;
 pub(crate) mod tasks;

@@ -1,10 +1,12 @@
 //! What other programs read while an agent restarts.
 
 use std::net::{SocketAddr, UdpSocket};
+use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use crate::support::client::cli;
 use crate::support::harness::{Agent, HANG_TIMEOUT, TIMEOUT, command, directory, wait_until};
 use crate::support::http::get;
 
@@ -58,6 +60,40 @@ fn old_lists_stay_until_the_agent_is_ready() {
 
     seed.signal("CONT");
     wait_for_member(&directory, seed.addr);
+}
+
+#[test]
+fn new_lists_are_complete_when_the_agent_reports_ready() {
+    for report in ["/readyz", "wait", "systemd"] {
+        // A socket's path must be short.
+        let temporary = tempfile::tempdir().expect("a directory");
+        let directory = temporary.path();
+        let systemd = UnixDatagram::bind(directory.join("notify")).expect("a socket");
+        systemd.set_nonblocking(true).expect("a socket");
+        let seed = paused_seed(directory);
+        let mut run = command(&["run", "127.0.0.1:0", "--cluster=restart", "--control=sock"]);
+        run.args(["--members-json", "json", "--http", "127.0.0.1:0"]);
+        run.args(["-a", &seed.addr.to_string()])
+            .current_dir(directory);
+        run.env("NOTIFY_SOCKET", directory.join("notify"));
+        let agent = Agent::spawn(run, directory.join("list"));
+
+        // The rate limit now holds back the next write.
+        wait_for_member(directory, agent.addr);
+        seed.signal("CONT");
+        wait_until(TIMEOUT, report, || {
+            let mut message = [0; 7];
+            let is_ready = match report {
+                "/readyz" => !is_joining(&agent),
+                "wait" => cli(&directory.join("sock"), "wait").0 == 0,
+                _ => systemd.recv(&mut message).is_ok() && message == *b"READY=1",
+            };
+            is_ready.then_some(())
+        });
+        for text in files(directory) {
+            assert!(text.contains(&seed.addr.to_string()), "{report}: {text}");
+        }
+    }
 }
 
 #[test]
