@@ -24,7 +24,7 @@ LAYERS = {
         "daemon client",
         "control",
         "handlers",
-        "context peer_api",
+        "context peer_api process",
         "election keyring logging persist srv",
         "cli metrics",
         "tags faults",

@@ -26,6 +26,8 @@ mod logging;
 mod metrics;
 mod peer_api;
 mod persist;
+#[cfg(unix)]
+mod process;
 mod program;
 mod signals;
 mod srv;

@@ -114,7 +114,7 @@ fn execute(action: Action) -> Result<ExitCode, Failure> {
 async fn run_process(options: &AgentOptions) -> Result<(), Failure> {
     let mut tasks = Tasks::default();
     #[cfg(target_os = "linux")]
-    tasks.spawn(crate::handlers::reap_orphans());
+    tasks.spawn(crate::process::reaper::reap_orphans());
     tokio::select! {
         outcome = run_with_options(options) => outcome,
         Err(failure) = tasks.join() => Err(failure),

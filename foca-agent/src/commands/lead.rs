@@ -2,28 +2,24 @@
 
 use std::convert::Infallible;
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{self, BufRead as _, ErrorKind};
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
-use std::process::{Command, ExitCode, ExitStatus};
+use std::io::{self, BufRead as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::{Pid, getpgid, tcgetpgrp};
+use nix::unistd::Pid;
 use serde_json::{Value, json};
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use crate::Failure;
 use crate::cli::client_args::{ClientOptions, LeadOptions};
 use crate::client::connection::{Agent, parse};
-use crate::client::output::{note, warn};
+use crate::client::output::warn;
 use crate::client::schema::Response;
 use crate::election::{LEADING, TAG};
-use crate::signals::ignores_hangup;
-use crate::util::tasks::Tasks;
+use crate::process::forwarder::{Forwarder, terminal_delivers};
+use crate::process::launch::{exit_code, launch, report_failed_start};
 use crate::util::time;
 
 /// Interval between requests to the agent.
@@ -43,16 +39,6 @@ const LEAD_AT_LEAST: Duration = Duration::from_secs(2);
 const BEFORE_MINUTE: Duration = Duration::from_secs(2);
 const AFTER_MINUTE: Duration = Duration::from_secs(6);
 
-/// The signals that are passed on to the command.
-const FORWARDED: [Signal; 6] = [
-    Signal::SIGHUP,
-    Signal::SIGINT,
-    Signal::SIGQUIT,
-    Signal::SIGTERM,
-    Signal::SIGUSR1,
-    Signal::SIGUSR2,
-];
-
 /// Runs the command if the agent is the leader, and returns the code to exit with. With
 /// `--keep-leading`, the command replaces this process.
 pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
@@ -68,20 +54,22 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
         let Err(error) = launch(&options.command, |mut command| {
             Err::<Infallible, _>(command.exec())
         });
-        return Ok(ExitCode::from(report_failed_start(options, &error)));
+        return Ok(ExitCode::from(report_failed_start(
+            &options.command,
+            &error,
+        )));
     }
 
     // Catch the signals first, so that none can end this process and leave the command running.
     let mut signals = Forwarder::catch()
         .map_err(|error| Failure::Running(format!("cannot catch signals: {error}")))?;
     let start = Instant::now();
-    let code = match signals.run(&options.command).await {
-        Ok(status) => exit_code(status),
-        Err(error) => report_failed_start(options, &error),
-    };
+    let (code, is_stopping) = run(&options.command, &mut signals)
+        .await
+        .unwrap_or_else(|error| (report_failed_start(&options.command, &error), false));
 
     // A command that was told to stop says nothing about the health of this host.
-    if code != 0 && !signals.is_stopping {
+    if code != 0 && !is_stopping {
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         tokio::select! {
             () = sleep(step_down_delay(start.elapsed(), now.unwrap_or_default())) => {}
@@ -97,32 +85,6 @@ pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
         }
     }
     Ok(ExitCode::from(code))
-}
-
-/// Starts a program with its arguments by calling `start`. As under cron, the shell runs a script
-/// that has no `#!` line.
-fn launch<T>(words: &[OsString], start: impl Fn(Command) -> io::Result<T>) -> io::Result<T> {
-    let mut program = Command::new(&words[0]);
-    program.args(&words[1..]);
-    match start(program) {
-        Err(error) if error.raw_os_error() == Some(Errno::ENOEXEC as i32) => {
-            let mut shell = Command::new("/bin/sh");
-            shell.args(["-c", r#"exec "$0" "$@""#]).args(words);
-            start(shell)
-        }
-        outcome => outcome,
-    }
-}
-
-/// Prints why the command did not start, and returns the exit code that a shell would.
-fn report_failed_start(options: &LeadOptions, error: &io::Error) -> u8 {
-    let program = &options.command[0];
-    note(format_args!("error: cannot run {program:?}: {error}"));
-    if error.kind() == ErrorKind::NotFound {
-        127
-    } else {
-        126
-    }
 }
 
 /// Waits until there is a leader, and returns whether it is the agent.
@@ -186,70 +148,26 @@ fn peer_leads(agent: &Agent, election: &str, own_addr: &str) -> bool {
         .any(|status| status["leading"] == true)
 }
 
-/// The handlers of the [`FORWARDED`] signals.
-struct Forwarder {
-    caught: mpsc::Receiver<Signal>,
-    /// Whether SIGINT or SIGTERM arrived while the command ran.
-    is_stopping: bool,
-    _listeners: Tasks,
-}
-
-impl Forwarder {
-    fn catch() -> io::Result<Self> {
-        let (sender, caught) = mpsc::channel(FORWARDED.len());
-        let mut listeners = Tasks::default();
-        for number in FORWARDED {
-            // Under `nohup` the command must inherit the ignored signal. A handler would undo that.
-            if number == Signal::SIGHUP && ignores_hangup() {
-                continue;
-            }
-            let mut listener = signal(SignalKind::from_raw(number as i32))?;
-            let sender = sender.clone();
-            listeners.spawn(async move {
-                while listener.recv().await.is_some() && sender.send(number).await.is_ok() {}
-            });
-        }
-        Ok(Self {
-            caught,
-            is_stopping: false,
-            _listeners: listeners,
-        })
-    }
-
-    /// Runs a program with its arguments, and passes signals on to it until it exits.
-    async fn run(&mut self, command: &[OsString]) -> io::Result<ExitStatus> {
-        let mut child = launch(command, |command| {
-            tokio::process::Command::from(command).spawn()
-        })?;
-        loop {
-            let number = tokio::select! {
-                status = child.wait() => return status,
-                Some(number) = self.caught.recv() => number,
-            };
-            self.is_stopping |= matches!(number, Signal::SIGINT | Signal::SIGTERM);
-            if let Some(pid) = child.id().map(|id| Pid::from_raw(id.cast_signed()))
-                && !terminal_delivers(number, pid)
-                && let Err(error) = kill(pid, number)
-            {
-                warn(format_args!("cannot send {number} to the command: {error}"));
-            }
+/// Runs a program with its arguments, and passes signals on to it until it exits. Returns its exit
+/// code, and whether it was told to stop.
+async fn run(command: &[OsString], signals: &mut Forwarder) -> io::Result<(u8, bool)> {
+    let mut child = launch(command, |command| {
+        tokio::process::Command::from(command).spawn()
+    })?;
+    let mut is_stopping = false;
+    loop {
+        let number = tokio::select! {
+            status = child.wait() => return Ok((exit_code(status?), is_stopping)),
+            Some(number) = signals.caught.recv() => number,
+        };
+        is_stopping |= matches!(number, Signal::SIGINT | Signal::SIGTERM);
+        if let Some(pid) = child.id().map(|id| Pid::from_raw(id.cast_signed()))
+            && !terminal_delivers(number, pid)
+            && let Err(error) = kill(pid, number)
+        {
+            warn(format_args!("cannot send {number} to the command: {error}"));
         }
     }
-}
-
-/// Returns whether a key such as Ctrl-C sends this signal to the process directly. That needs the
-/// foreground process group, which some commands leave, such as `timeout`.
-fn terminal_delivers(number: Signal, pid: Pid) -> bool {
-    matches!(number, Signal::SIGINT | Signal::SIGQUIT)
-        && File::open("/dev/tty").is_ok_and(|terminal| {
-            tcgetpgrp(terminal).is_ok_and(|group| getpgid(Some(pid)) == Ok(group))
-        })
-}
-
-/// Returns the exit code as a shell reports it: 128 plus the number of a fatal signal.
-fn exit_code(status: ExitStatus) -> u8 {
-    let code = status.code().or_else(|| Some(128 + status.signal()?));
-    code.and_then(|code| code.try_into().ok()).unwrap_or(1)
 }
 
 /// Returns how long to wait before stepping down, for a command that failed at `unix_time` after it

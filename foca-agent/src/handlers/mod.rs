@@ -4,7 +4,6 @@ mod member_events;
 mod member_list;
 mod metrics;
 mod process;
-mod reaper;
 mod runner;
 mod serf_format;
 pub(crate) mod stderr;
@@ -21,8 +20,6 @@ use crate::peer_api::dispatcher::Dispatcher;
 use crate::util::tasks::Tasks;
 pub(crate) use metrics::HandlerInfo;
 use metrics::metrics;
-#[cfg(target_os = "linux")]
-pub(crate) use reaper::reap_orphans;
 use runner::Runner;
 use user_events::{QUEUE_CAPACITY, RunningHandler};
 

@@ -1,10 +1,10 @@
 //! Execution of a handler command in its own process group, with a timeout.
 
 use std::future::poll_fn;
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::os::unix::process::CommandExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, Stdio};
 use std::task::Poll;
 use std::time::Duration;
 use std::{env, io};
@@ -12,20 +12,14 @@ use std::{env, io};
 use foca_http::Body;
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use http_body::Body as _;
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::process::{Child, ChildStdin};
-use tokio::time::{sleep, timeout};
+use tokio::process::ChildStdin;
+use tokio::time::timeout;
 use tracing::warn;
 
-use crate::handlers::reaper::awaited;
-
-/// Time that a timed-out command gets to exit after SIGTERM, before it is sent SIGKILL.
-const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
-
-/// How often to check whether a terminated process group has exited.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+use crate::process::group::Group;
+use crate::process::launch::exit_code;
 
 /// How long to keep reading output after the command exits. A background job may hold the pipes
 /// open indefinitely.
@@ -139,7 +133,7 @@ async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io:
 
     let (outcome, code) = match exit.map(|status| status.map(exit_code)) {
         Ok(Ok(0)) => (Outcome::Succeeded, 0),
-        Ok(status) => (Outcome::Failed, status?),
+        Ok(status) => (Outcome::Failed, status?.into()),
         Err(_) => (Outcome::TimedOut, 128 + Signal::SIGTERM as i32),
     };
     Ok(RunOutput {
@@ -169,60 +163,6 @@ fn spawn_drain(pipe: Stdio) -> io::Result<()> {
         // reader.
         .process_group(0);
     tokio::process::Command::from(cat).spawn().map(drop)
-}
-
-fn exit_code(status: ExitStatus) -> i32 {
-    let signal = || 128 + status.signal().unwrap_or_default();
-    status.code().unwrap_or_else(signal)
-}
-
-/// The process group of a command. Dropping this value while the command's own process still runs
-/// sends SIGTERM to the whole group.
-struct Group {
-    leader: Child,
-    id: Pid,
-}
-
-impl Group {
-    fn spawn(mut command: Command) -> io::Result<Self> {
-        command.process_group(0);
-        let leader = tokio::process::Command::from(command).spawn()?;
-        let id = leader.id().and_then(|id| i32::try_from(id).ok());
-        let id = Pid::from_raw(id.ok_or(io::ErrorKind::NotFound)?);
-        // The reaper runs on this thread, so it cannot have seen the child yet.
-        awaited().insert(id);
-        Ok(Self { leader, id })
-    }
-
-    /// Sends `signal` to the process group, and returns whether the group exists. With `None`, only
-    /// checks for its existence.
-    fn signal(&self, signal: Option<Signal>) -> bool {
-        killpg(self.id, signal).is_ok()
-    }
-
-    async fn terminate(&mut self) {
-        self.signal(Some(Signal::SIGTERM));
-        let exit = async {
-            let _ = self.leader.wait().await;
-            while self.signal(None) {
-                sleep(POLL_INTERVAL).await;
-            }
-        };
-        if timeout(KILL_GRACE_PERIOD, exit).await.is_err() {
-            self.signal(Some(Signal::SIGKILL));
-            let _ = self.leader.wait().await;
-        }
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        awaited().remove(&self.id);
-        // Background jobs of a command that has exited keep running.
-        if self.leader.id().is_some() {
-            self.signal(Some(Signal::SIGTERM));
-        }
-    }
 }
 
 async fn write_stdin(stdin: Option<ChildStdin>, input: Body) {
@@ -268,9 +208,10 @@ mod tests {
     use std::time::Instant;
 
     use tokio::task::spawn_blocking;
-    use tokio::time::{advance, pause, resume};
+    use tokio::time::{advance, pause, resume, sleep};
 
     use super::*;
+    use crate::process::group::POLL_INTERVAL;
     use crate::util::tasks::with_timeout;
 
     async fn shell(script: &str, input: &str, time_limit: Duration) -> RunOutput {

@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 
 use crate::util::mutex::lock;
 
-/// Locks and returns the PIDs of the running handler commands. Tokio reaps these processes, so the
+/// Locks and returns the PIDs of the leaders of process groups. Tokio reaps these processes, so the
 /// orphan reaper must skip them.
 pub(crate) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
     static AWAITED: Mutex<BTreeSet<Pid>> = Mutex::new(BTreeSet::new());

@@ -1,0 +1,6 @@
+//! Child processes: starting, signalling and reaping them.
+
+pub(crate) mod forwarder;
+pub(crate) mod group;
+pub(crate) mod launch;
+pub(crate) mod reaper;
