@@ -5,7 +5,9 @@ use std::process::ExitCode;
 use clap::CommandFactory as _;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::args::{Action, AgentOptions, Arguments};
+use crate::cli::args::{Action, Arguments};
+#[cfg(unix)]
+use crate::cli::standby::StandbyOptions;
 #[cfg(unix)]
 use crate::commands;
 use crate::commands::check::check;
@@ -30,11 +32,7 @@ const USAGE_ERROR: u8 = 2;
 pub fn program() -> ExitCode {
     let arguments = match Arguments::parse_with_config(std::env::args_os().collect()) {
         Ok(arguments) => arguments,
-        Err(error) if error.use_stderr() && is_journal() => {
-            print_error(error);
-            return ExitCode::from(USAGE_ERROR);
-        }
-        Err(error) => error.exit(),
+        Err(error) => return report_usage(&error),
     };
     let code = match execute(arguments.action) {
         Ok(code) => code,
@@ -48,6 +46,14 @@ pub fn program() -> ExitCode {
     code
 }
 
+fn report_usage(error: &clap::Error) -> ExitCode {
+    if !(error.use_stderr() && is_journal()) {
+        error.exit();
+    }
+    print_error(error);
+    ExitCode::from(USAGE_ERROR)
+}
+
 fn execute(action: Action) -> Result<ExitCode, Failure> {
     let outcome = match action {
         Action::Run(options) if options.check => {
@@ -56,7 +62,7 @@ fn execute(action: Action) -> Result<ExitCode, Failure> {
         }
         Action::Run(options) => {
             log_through_queue(options.log);
-            block_on(Builder::new_current_thread(), run_process(&options))
+            run_process(run_with_options(&options))
         }
         #[cfg(unix)]
         Action::Members(options) => commands::members::members(&options),
@@ -79,6 +85,15 @@ fn execute(action: Action) -> Result<ExitCode, Failure> {
         #[cfg(unix)]
         Action::Lead(options) => {
             return block_on(Builder::new_current_thread(), lead(&options));
+        }
+        #[cfg(unix)]
+        Action::Standby { words } => {
+            let options = match StandbyOptions::parse(&words) {
+                Ok(options) => options,
+                Err(error) => return Ok(report_usage(&error)),
+            };
+            log_through_queue(options.agent.log);
+            return run_process(commands::standby::standby(&options));
         }
         #[cfg(unix)]
         Action::Join(options) => commands::join::join(&options),
@@ -110,15 +125,17 @@ fn execute(action: Action) -> Result<ExitCode, Failure> {
     outcome.map(|()| ExitCode::SUCCESS)
 }
 
-/// Runs the agent as the whole process, which may then also reap the orphans of its handlers.
-async fn run_process(options: &AgentOptions) -> Result<(), Failure> {
-    let mut tasks = Tasks::default();
-    #[cfg(target_os = "linux")]
-    tasks.spawn(crate::process::reaper::reap_orphans());
-    tokio::select! {
-        outcome = run_with_options(options) => outcome,
-        Err(failure) = tasks.join() => Err(failure),
-    }
+/// Runs `work` as the whole process, which may then also reap the orphans of its children.
+fn run_process<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    block_on(Builder::new_current_thread(), async {
+        let mut tasks = Tasks::default();
+        #[cfg(target_os = "linux")]
+        tasks.spawn(crate::process::reaper::reap_orphans());
+        tokio::select! {
+            outcome = work => outcome,
+            Err(failure) = tasks.join() => Err(failure),
+        }
+    })
 }
 
 /// Maximum number of I/O events that tokio handles per tick. The agent has few sockets, and the

@@ -192,9 +192,29 @@ pub(crate) enum Action {
     /// jobs to another host.
     ///
     /// The agent needs --election. During a handover this waits up to 30 s for the new leader. The
-    /// command is never stopped or retried.
+    /// command is never stopped or retried, so use `foca-agent standby` for a service.
     #[cfg(unix)]
     Lead(client::LeadOptions),
+    /// Keep a service running on one host, while the others stand by.
+    ///
+    /// This starts an agent of its own, which needs its own port, --election and --quorum. COMMAND
+    /// starts once that has led for 6 s. Its process group gets SIGTERM 4 s after the agent last
+    /// confirmed that it leads, and SIGKILL at 6 s. This is not a lock, and has no fencing.
+    ///
+    /// Exits with the code of COMMAND or of the agent, whichever ends first, or with 0 if stopped
+    /// while standing by. Let a service manager restart it.
+    #[cfg(unix)]
+    #[command(override_usage = "foca-agent standby <OPTIONS>... -- <COMMAND>...")]
+    Standby {
+        /// Options of `foca-agent run`, such as --config FILE. Then `--`, the program to run, and its
+        /// arguments.
+        #[arg(
+            value_name = "OPTIONS",
+            trailing_var_arg = true,
+            allow_hyphen_values = true
+        )]
+        words: Vec<OsString>,
+    },
     /// Add seeds to a running agent, and report whether they respond.
     #[cfg(unix)]
     Join(client::JoinOptions),
@@ -283,8 +303,8 @@ pub(crate) struct AgentOptions {
     #[arg(long, value_name = "FILE")]
     pub(crate) tags: Option<PathBuf>,
 
-    /// Be a candidate in the leader election of this name, for `foca-agent lead`. Publishes the tag
-    /// election=NAME.
+    /// Be a candidate in the leader election of this name, for `foca-agent lead` or `standby`.
+    /// Publishes the tag election=NAME.
     #[arg(long, value_name = "NAME", value_parser = parse_name)]
     pub(crate) election: Option<String>,
 

@@ -9,6 +9,8 @@ pub(crate) mod effective_settings;
 pub(crate) mod handler_spec;
 pub(crate) mod profile;
 pub(crate) mod public;
+#[cfg(unix)]
+pub(crate) mod standby;
 pub(crate) mod tuning;
 #[cfg(not(unix))]
 pub(crate) mod unix_only;

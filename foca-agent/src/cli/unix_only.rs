@@ -8,9 +8,9 @@ use clap::Args;
 use crate::Failure;
 
 /// The client commands other than `members`.
-pub(crate) const COMMANDS: [&str; 12] = [
+pub(crate) const COMMANDS: [&str; 13] = [
     "log", "info", "ping", "query", "event", "forget", "tags", "wait", "lead", "join", "leave",
-    "reload",
+    "reload", "standby",
 ];
 
 #[derive(Args, Debug)]

@@ -46,10 +46,11 @@ impl Agent {
             .agent
             .clone()
             .or_else(|| variable.map(PathBuf::from));
-        if let Some(path) = explicit {
-            return Ok(Self::new(path));
-        }
+        explicit.map_or_else(Self::discover, |path| Ok(Self::new(path)))
+    }
 
+    /// Finds the only agent in the default directories.
+    pub(crate) fn discover() -> Result<Self, Failure> {
         let mut found = SocketScan::default();
         let directories = Directory::for_client().into_iter();
         let mut searched: Vec<_> = directories.map(|dir| found.search(&dir)).collect();

@@ -33,6 +33,8 @@ pub(crate) mod query;
 pub(crate) mod reload;
 pub(crate) mod run;
 #[cfg(unix)]
+pub(crate) mod standby;
+#[cfg(unix)]
 pub(crate) mod tags;
 #[cfg(unix)]
 pub(crate) mod wait;

@@ -1,11 +1,15 @@
 //! Starting a user's command, with the conventions of a shell.
 
-use std::ffi::OsString;
-use std::io::{self, ErrorKind};
+use std::env;
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::process::ExitStatusExt as _;
+use std::path::Path;
 use std::process::{Command, ExitStatus};
 
 use nix::errno::Errno;
+use nix::unistd::{AccessFlags, access};
 
 use crate::logging::print_error;
 
@@ -25,6 +29,45 @@ pub(crate) fn launch<T>(
         }
         outcome => outcome,
     }
+}
+
+/// Checks that [`launch`] would find `program`, and could execute it.
+pub(crate) fn check_executable(program: &OsStr) -> io::Result<()> {
+    if program.as_encoded_bytes().contains(&b'/') {
+        return check_file(Path::new(program));
+    }
+
+    // As `execvp` does, look further after an unusable file, but report that if there is no other.
+    let mut problem = Errno::ENOENT.into();
+    let directories = env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
+    let paths = env::split_paths(&directories).map(|directory| directory.join(program));
+    for path in paths.filter(|path| path.exists()) {
+        match check_file(&path) {
+            Ok(()) => return Ok(()),
+            Err(error) => problem = error,
+        }
+    }
+    Err(problem)
+}
+
+fn check_file(path: &Path) -> io::Result<()> {
+    access(path, AccessFlags::X_OK)?;
+    if !path.is_file() {
+        return Err(Errno::EACCES.into());
+    }
+
+    // A moved virtual environment, or a Windows line ending, leaves a script without interpreter.
+    // Linux reads this much of its first line. A binary need not be readable.
+    let mut head = Vec::new();
+    let _ = File::open(path).and_then(|file| file.take(256).read_to_end(&mut head));
+    if let Some(line) = String::from_utf8_lossy(&head).strip_prefix("#!")
+        && let Some(interpreter) = line.trim_start().split([' ', '\t', '\n']).next()
+        && let Err(error) = access(interpreter, AccessFlags::X_OK).map_err(io::Error::from)
+    {
+        let problem = format!("its interpreter {interpreter:?}: {error}");
+        return Err(io::Error::new(error.kind(), problem));
+    }
+    Ok(())
 }
 
 /// Prints why the command did not start, and returns the exit code that a shell would.

@@ -2,5 +2,6 @@
 
 pub(crate) mod forwarder;
 pub(crate) mod group;
+pub(crate) mod guarded;
 pub(crate) mod launch;
 pub(crate) mod reaper;

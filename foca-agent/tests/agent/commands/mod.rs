@@ -9,4 +9,5 @@ mod operating;
 mod query;
 mod query_results;
 mod roster;
+mod standby;
 mod wait;

@@ -1,0 +1,69 @@
+//! The command line of `standby`: the options of `run`, and a command.
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use clap::error::ErrorKind;
+
+use crate::cli::args::{Action, AgentOptions, Arguments};
+
+/// The config file of the systemd unit.
+const HOST_CONFIG: &str = "/etc/foca/agent.toml";
+
+pub(crate) const OWN_CONFIG: &str = "`standby` starts an agent of its own, so give each service a \
+    config file with its own port (bind), cluster and election";
+
+pub(crate) struct StandbyOptions {
+    pub(crate) agent: AgentOptions,
+    /// The arguments that `agent` was parsed from, starting with `run`.
+    pub(crate) run: Vec<OsString>,
+    /// The program and its arguments.
+    pub(crate) command: Vec<OsString>,
+}
+
+impl StandbyOptions {
+    /// Parses the words after `standby`, and the config file that they name.
+    pub(crate) fn parse(words: &[OsString]) -> clap::error::Result<Self> {
+        let mut parts = words.splitn(2, |word| word == "--");
+        let (Some(options), Some(command @ [_, ..])) = (parts.next(), parts.next()) else {
+            return Err(invalid(
+                "put `--` between the agent's options and the command: foca-agent standby --config \
+                 FILE -- COMMAND",
+            ));
+        };
+
+        let run = [&["run".into()], options].concat();
+        let line = [&["foca-agent".into()], &run[..]].concat();
+        let Action::Run(agent) = Arguments::parse_with_config(line)?.action else {
+            unreachable!("the line starts with `run`");
+        };
+
+        let config = agent.config.as_ref().and_then(|it| it.canonicalize().ok());
+        if config.is_some() && config == Path::new(HOST_CONFIG).canonicalize().ok() {
+            let problem = format!("{HOST_CONFIG} belongs to the host's agent; {OWN_CONFIG}");
+            return Err(invalid(&problem));
+        }
+        // A quorum already requires an election.
+        if agent.quorum.is_none() {
+            return Err(invalid(
+                "set --election NAME and --quorum N (more than half of the hosts), or these keys \
+                 in a config file for this service alone",
+            ));
+        }
+        if agent.control.as_deref() == Some(Path::new("none")) {
+            return Err(invalid(
+                "`standby` needs a control socket: remove the option `control` for a private one",
+            ));
+        }
+
+        Ok(Self {
+            agent: *agent,
+            run,
+            command: command.to_vec(),
+        })
+    }
+}
+
+fn invalid(problem: &str) -> clap::Error {
+    clap::Error::raw(ErrorKind::ValueValidation, format!("{problem}\n"))
+}

@@ -1,0 +1,74 @@
+//! `foca-agent standby`: keeping a command running on one host.
+
+mod activation;
+mod socket;
+mod supervisor;
+
+use std::process::{Command, ExitCode};
+use std::time::{Duration, Instant};
+use std::{env, io};
+
+use tracing::warn;
+
+use crate::Failure;
+use crate::cli::args::AgentOptions;
+use crate::cli::standby::{OWN_CONFIG, StandbyOptions};
+use crate::client::connection::Agent;
+use crate::commands::check::check;
+use crate::process::guarded::Guarded;
+use crate::process::launch::{check_executable, report_failed_start};
+use socket::Socket;
+use supervisor::Supervisor;
+
+/// How long the agent gets to leave, write its files and run its handlers.
+const AGENT_STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Runs an agent, and the command while that leads. Returns the code to exit with.
+pub(crate) async fn standby(options: &StandbyOptions) -> Result<ExitCode, Failure> {
+    // On most hosts, the first real start is during a failover.
+    if let Err(error) = check_executable(&options.command[0]) {
+        return Ok(report_failed_start(&options.command, &error).into());
+    }
+    if options.agent.check {
+        return check(&options.agent).await.map(|()| ExitCode::SUCCESS);
+    }
+    reject_host_election(&options.agent)?;
+
+    let socket = Socket::new(options.agent.control.as_deref())?;
+    let failure = |error| Failure::Running(format!("cannot run the agent: {error}"));
+    let mut supervisor = Supervisor::new(&options.command, &socket).map_err(failure)?;
+    let mut agent = spawn_agent(options, &socket).map_err(failure)?;
+    let outcome = supervisor.run(&mut agent.group.leader).await;
+
+    // The host leads until the whole group is gone.
+    supervisor.stop_command().await;
+    let start = Instant::now();
+    if !agent.stop(|| start.elapsed() >= AGENT_STOP_TIMEOUT).await {
+        warn!("killed the agent, which did not leave within {AGENT_STOP_TIMEOUT:?}");
+    }
+    outcome.map(ExitCode::from).map_err(failure)
+}
+
+/// Fails if the host's agent is in the same election, because it could lead without a command.
+fn reject_host_election(options: &AgentOptions) -> Result<(), Failure> {
+    if let Ok(info) = Agent::discover().and_then(|it| it.with_timeout(Duration::ZERO).info())
+        && info.cluster == options.run.cluster.as_deref().unwrap_or_default()
+        && info.election.map(|election| election.name) == options.election
+    {
+        return Err(Failure::Running(format!(
+            "the agent at {} on this host is in the same election; {OWN_CONFIG}",
+            info.addr
+        )));
+    }
+    Ok(())
+}
+
+fn spawn_agent(options: &StandbyOptions, socket: &Socket) -> io::Result<Guarded> {
+    let mut agent = Command::new(env::current_exe()?);
+    // systemd rejects, and logs, notifications from other processes than the main one.
+    agent.args(&options.run).env_remove("NOTIFY_SOCKET");
+    if options.agent.control.is_none() {
+        agent.arg("--control").arg(&socket.path);
+    }
+    Guarded::spawn(agent)
+}

@@ -1,0 +1,211 @@
+//! The loop that watches the agent, the command and signals, and carries out the decisions.
+
+use std::ffi::OsString;
+use std::future::pending;
+use std::io;
+use std::pin::pin;
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+
+use foca_runtime_tokio::io::suspended;
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::unistd::Pid;
+use tokio::process::Child;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::sleep;
+use tracing::{error, info, warn};
+
+use crate::cli::standby::OWN_CONFIG;
+use crate::commands::standby::activation::{Action, Activation, LEASE, Report};
+use crate::commands::standby::socket::Socket;
+use crate::process::forwarder::{Forwarder, terminal_delivers};
+use crate::process::guarded::Guarded;
+use crate::process::launch::{exit_code, launch, report_failed_start};
+use crate::signals::Signals;
+use crate::util::reserved_names::SECRET_VARIABLE;
+
+/// Interval between requests to the agent.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The agent's exit code if it cannot bind a socket.
+const BIND_FAILED: u8 = 4;
+
+pub(super) struct Supervisor<'a> {
+    words: &'a [OsString],
+    socket: &'a Socket,
+    clock: Clock,
+    activation: Activation,
+    command: Option<Guarded>,
+    forwarder: Forwarder,
+    stops: Signals,
+}
+
+impl<'a> Supervisor<'a> {
+    /// Catches the signals, so call this before starting any process.
+    pub(super) fn new(words: &'a [OsString], socket: &'a Socket) -> io::Result<Self> {
+        let mut stops = Signals::catch()?;
+        stops.enable_reload(false)?;
+        // Ctrl-Z would stop only this process, and leave the command unwatched. The handler stays.
+        drop(signal(SignalKind::from_raw(Signal::SIGTSTP as i32))?);
+        Ok(Self {
+            words,
+            socket,
+            clock: Clock::new(),
+            activation: Activation::new(),
+            command: None,
+            forwarder: Forwarder::catch()?,
+            stops,
+        })
+    }
+
+    /// Runs until the command or the agent exits, or a signal stops a host that stands by. Returns
+    /// the code to exit with.
+    pub(super) async fn run(&mut self, agent: &mut Child) -> io::Result<u8> {
+        info!("standing by: the command starts once this host has led for {LEASE:?}");
+        let (socket, clock) = (self.socket, self.clock);
+        let mut request = pin!(poll(socket, clock));
+        let mut report = Report::Unresponsive;
+        let mut is_stopping = false;
+
+        // A command that was told to stop may drain for as long as this host leads.
+        while !is_stopping || self.command.is_some() {
+            let deadline = self.activation.poll_timeout().unwrap_or(Duration::MAX);
+            let action = tokio::select! {
+                biased;
+                _ = self.stops.next() => {
+                    is_stopping = true;
+                    None
+                }
+                status = wait(&mut self.command) => {
+                    let code = exit_code(status?);
+                    info!("the command exited with code {code}, so this host leaves");
+                    return Ok(code);
+                }
+                status = agent.wait() => return Ok(report_agent_exit(status?)),
+                () = sleep(deadline.saturating_sub(clock.now())) => {
+                    self.activation.handle_timeout(clock.now())
+                }
+                (sent_at, latest) = &mut request => {
+                    request.set(poll(socket, clock));
+                    report = latest;
+                    self.activation.handle_report(clock.now(), sent_at, report)
+                }
+                Some(number) = self.forwarder.caught.recv() => {
+                    is_stopping |= number == Signal::SIGQUIT && self.command.is_none();
+                    self.forward(number);
+                    None
+                }
+            };
+
+            if let Some(action) = action
+                && let Err(error) = self.act(action, report).await
+            {
+                return Ok(report_failed_start(self.words, &error));
+            }
+            // The agent could not restore its socket, and might lead forever without a command.
+            if action == Some(Action::Warn) && socket.has_lost_directory() {
+                return Err(io::Error::other("the directory of its socket is gone"));
+            }
+        }
+        Ok(0)
+    }
+
+    /// Fails if the command cannot start.
+    async fn act(&mut self, action: Action, report: Report) -> io::Result<()> {
+        let reason = match report {
+            Report::Leading => "this host was stalled",
+            Report::Following => "another host leads",
+            Report::NoLeader => "there is no leader, which needs a quorum of connected hosts",
+            Report::Unresponsive => "the agent does not respond",
+        };
+        match action {
+            Action::Start => {
+                info!("active: this host has led for {LEASE:?}, so it starts the command");
+                self.command = Some(launch(self.words, |mut command| {
+                    command.env_remove(SECRET_VARIABLE);
+                    Guarded::spawn(command)
+                })?);
+            }
+            Action::Stop => {
+                warn!("standing by: stopping the command, because {reason}");
+                self.stop_command().await;
+            }
+            Action::StepDown => {
+                warn!("stepping down, because stalls or outages keep interrupting this leader");
+                // If this fails, the next interruptions repeat it.
+                self.socket.request("POST /v1/step-down").await;
+            }
+            Action::Warn => warn!("the command may be running nowhere, because {reason}"),
+        }
+        Ok(())
+    }
+
+    /// Stops what is left of the command's process group.
+    pub(super) async fn stop_command(&mut self) {
+        let kill_at = self.activation.kill_at(self.clock.now());
+        if let Some(command) = self.command.take()
+            && !command.stop(|| self.clock.now() >= kill_at).await
+        {
+            warn!("sent SIGKILL to the command's process group, which outlasted SIGTERM");
+        }
+    }
+
+    fn forward(&self, number: Signal) {
+        let Some(Guarded { group, .. }) = &self.command else {
+            return;
+        };
+        // A key such as Ctrl-C is meant for the whole job: a shell waits for its child's reaction.
+        let sent = if terminal_delivers(number, Pid::this()) {
+            killpg(group.id, number)
+        } else {
+            kill(group.id, number)
+        };
+        match sent {
+            Ok(()) => info!("passed {number} on to the command"),
+            Err(error) => warn!("cannot send {number} to the command: {error}"),
+        }
+    }
+}
+
+/// Sends the next request, and returns when that was, with the outcome.
+async fn poll(socket: &Socket, clock: Clock) -> (Duration, Report) {
+    sleep(POLL_INTERVAL).await;
+    (clock.now(), socket.report().await)
+}
+
+async fn wait(command: &mut Option<Guarded>) -> io::Result<ExitStatus> {
+    match command {
+        Some(command) => command.group.leader.wait().await,
+        None => pending().await,
+    }
+}
+
+fn report_agent_exit(status: ExitStatus) -> u8 {
+    let code = exit_code(status);
+    match code {
+        0 => info!("stopping, because the agent has left"),
+        BIND_FAILED => error!("the agent cannot listen; {OWN_CONFIG}"),
+        _ => error!("stopping, because the agent exited with code {code}"),
+    }
+    code
+}
+
+/// The time since the start, including any for which the host was suspended.
+#[derive(Clone, Copy)]
+struct Clock {
+    start: Instant,
+    suspended_before: Duration,
+}
+
+impl Clock {
+    fn new() -> Self {
+        Self {
+            start: Instant::now(),
+            suspended_before: suspended(),
+        }
+    }
+
+    fn now(self) -> Duration {
+        self.start.elapsed() + suspended().saturating_sub(self.suspended_before)
+    }
+}
