@@ -1,5 +1,9 @@
 //! The [`Meta`] state machine, which routes inputs to its parts and transmits their output.
 
+// First, because rustdoc lists the methods of submodules in this order, and before this file's.
+mod constructor;
+
+mod application;
 pub(crate) mod datagram_builder;
 
 use core::fmt;
@@ -18,7 +22,6 @@ use crate::path_mtu::PathMtu;
 use crate::query::Queries;
 use crate::response_limit::ResponseLimit;
 use crate::stats::MetaStats;
-use crate::store::Store;
 use crate::store::key::is_event;
 use crate::user_events::UserEvents;
 use crate::values::Values;
@@ -62,31 +65,6 @@ pub struct Meta<I: Identity> {
 }
 
 impl<I: Identity> Meta<I> {
-    /// Creates the state machine, without local metadata. `seed` determines its random choices.
-    pub fn new<C: Codec<I>, B: Broadcasts<I>>(
-        settings: MetaSettings,
-        seed: u64,
-        now: Instant,
-        foca: &Foca<I, C, B>,
-    ) -> Self {
-        let store = Store::new(foca.config().reconciliation_key, settings.values_bytes_max);
-        let mut meta = Self {
-            replica: Replica::new(foca.identity(), store, seed, foca.codec()),
-            values: Values::new(settings.spread_bytes_per_second),
-            events: UserEvents::new(now, foca.identity().generation(), &settings),
-            queries: Queries::new(seed, foca.identity().generation(), now),
-            flush: Flush::new(false),
-            outbox: Outbox::new(),
-            mtu: PathMtu::new(),
-            response_limit: ResponseLimit::new(settings.answers_bytes_per_second),
-            last_in_sync: None,
-            malformed_sender: None,
-            settings,
-        };
-        meta.refresh_members(now, foca);
-        meta
-    }
-
     /// Follows changes of the node's identity and gossip interval.
     fn refresh<C: Codec<I>, B: Broadcasts<I>>(&mut self, now: Instant, foca: &Foca<I, C, B>) {
         let replica = &mut self.replica;
@@ -448,9 +426,6 @@ impl<I: Identity> Meta<I> {
         stats
     }
 }
-
-// After the main `impl`, so that the documentation of `Meta` opens with `new`.
-mod application;
 
 /// Returns whether the node has left, or was permanently declared down.
 const fn has_stopped(status: Status) -> bool {

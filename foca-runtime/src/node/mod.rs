@@ -1,25 +1,28 @@
 //! The sans-I/O node: the membership protocol combined with seeds, metadata and encryption.
 
+// First, because rustdoc lists the methods of submodules in this order, and before this file's.
+mod constructor;
+
 mod diagnostics;
 mod extension;
 pub(crate) mod faults;
 mod isolation;
 pub(crate) mod leave;
+mod metadata;
 pub(crate) mod name_conflict;
 mod overload_log;
 pub(crate) mod probe_failures;
 mod reject_log;
 mod rollback;
+mod seeds;
 mod slow_network;
 
 use std::fmt;
-use std::time::SystemTime;
 
 use foca_codec::KeyUse;
 use foca_core::{
     Accepted, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Evidence, Foca,
-    IdentityError, Instant, Member, NoBroadcasts, Reject, RoundTrip, Setup, Stats, Status, Unsent,
-    Wire,
+    IdentityError, Instant, Member, NoBroadcasts, Reject, RoundTrip, Stats, Status, Unsent,
 };
 
 use crate::crypto::envelope::{Encryption, SharedEnvelope};
@@ -29,8 +32,7 @@ use crate::node::diagnostics::Diagnostics;
 use crate::node::extension::{Extension, with_extensions};
 use crate::node::leave::{Leave, Stage};
 use crate::node::rollback::RollbackDetector;
-use crate::start_error::StartError;
-use crate::{Address as _, Addressable, Endpoint, NodeConfig, Secret};
+use crate::{Address as _, Addressable, Endpoint, Secret};
 
 /// A cluster node as a sans-I/O state machine, for event loops in which [`Driver`](crate::Driver)
 /// does not fit.
@@ -55,72 +57,6 @@ pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
-    /// Creates a node. If there are seeds, its first deadline is `now`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the configuration is invalid.
-    pub fn new(config: NodeConfig<I, C, B>, now: Instant) -> Result<Self, StartError> {
-        let NodeConfig {
-            broadcasts,
-            common: mut config,
-        } = config;
-        config.check()?;
-        config.config = config.protocol()?;
-        let receives = config.meta.receives && config.config.wire == Wire::Native;
-        if config.meta.is_used() || receives {
-            config.config = with_extensions(&config.config)?;
-        }
-        let value = config.meta.value.take().transpose()?;
-        config.warn();
-
-        // A fixed seed asks for a reproducible run, which must not read the wall clock.
-        let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
-        let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
-        let wall_clock = config.random_seed.is_none().then_some(SystemTime::now as _);
-        let mut joining = config.take_join(now, random_seed);
-        joining.address_watch.next_check = config.address_probe.is_some().then_some(now);
-
-        let (envelope, encryption) = config.envelope_config.build(now)?;
-        let setup = Setup {
-            identity: config.identity,
-            config: config.config,
-            codec: config.codec,
-            broadcasts,
-            envelope,
-            seed: random_seed,
-        };
-        let mut foca = Foca::new(setup, now)?;
-        foca.enable_join_signals();
-        foca.set_newcomer(joining.progress.is_newcomer());
-        foca.restore(now, config.saved);
-
-        let has_tags = config.meta.own.has_tags();
-        let settings = config.meta.settings.unwrap_or_default();
-        let mut node = Self {
-            foca,
-            extension: Box::new(Extension::new(settings, random_seed, config.meta.own)),
-            joining,
-            leaving: Leave::new(),
-            diagnostics: Diagnostics::new(now),
-            round_trip: None,
-            rollback: RollbackDetector::new(now, wall_clock),
-            encryption,
-            now,
-            transport_bytes_max: config.transport_bytes_max,
-        };
-
-        if node.config().extensions || config.meta.receives {
-            node.enable_meta(now);
-        }
-        match value {
-            Some(value) => node.set_encoded_meta(now, value)?,
-            None if has_tags || receives => node.update_local_meta(now, |_| ())?,
-            None => {}
-        }
-        Ok(node)
-    }
-
     /// Handles an incoming datagram.
     ///
     /// # Errors
@@ -482,10 +418,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         std::mem::take(&mut self.diagnostics.probe_failures.has_new)
     }
 }
-
-// After the main `impl`, so that the documentation of `Node` opens with `new`.
-mod metadata;
-mod seeds;
 
 /// Lowers `datagram_bytes_max` to the limit of a transport.
 pub(crate) fn limit_datagrams(config: Config, limit: Option<usize>) -> Result<Config, ConfigError> {
