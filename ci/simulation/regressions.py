@@ -155,10 +155,13 @@ RULES = [
         "a short blip between groups must down almost nobody",
     ),
     # A leader steps down at a repeated stall that peers notice. This allows for four stalls, each
-    # with its handover delay.
+    # with its handover delay. Within its pause tolerance it stays, and the next rule applies.
     Rule(
         "seconds_without_leader",
-        lambda case: case.has_healthy_majority,
+        lambda case: (
+            case.has_healthy_majority
+            and not (case.event == "stalls" and case.pause_tolerance_periods)
+        ),
         25,
         "a healthy majority must have a leader",
     ),
@@ -249,7 +252,9 @@ def draw(number: int, agents: int | None) -> Case:
     pick = random.Random(number).choice
     # The events take turns, so that a short search has all of them.
     event = EVENTS[number % len(EVENTS)]
-    agents = pick([agents or size for size in (3, 5, 8, 14, 25, 50, 80)])
+    # Stalls in turn last long, and concern only the few candidates.
+    sizes = [3, 5, 8] if event == "stalls-in-turn" else [3, 5, 8, 14, 25, 50, 80]
+    agents = pick([agents or size for size in sizes])
     devices = pick([2, 20, 60] if event == "device-reboot" else [0, 0, 0, 0, 2, 20, 60])
     group = devices if event == "device-reboot" else agents
     preset = pick(["lan", "lan", "lan", "fast", "wan"])
@@ -277,7 +282,7 @@ def draw(number: int, agents: int | None) -> Case:
         user_events_per_period=pick([0, 0, 0, 0.25]),
         pause_tolerance_periods=pick([0, 5] if event in STALLS else [0, 0, 0, 5]),
     )
-    if event == "cold-start":
+    if event in ("cold-start", "stalls-in-turn"):
         case = replace(case, devices=0, joins_through_device=False, members_max=0, departed=0)
 
     # Independent draws would seldom give the conditions that the rules and these faults need.
