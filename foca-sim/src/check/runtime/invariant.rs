@@ -109,6 +109,8 @@ invariants! {
     EventDelivery => "event-delivery";
     /// A process that has evicted events receives none that the cluster had evicted before its
     /// start, if the sender is older by their clocks. This also holds if a relay's clock freezes.
+    /// No process receives an event from before its start through a member that was stalled when
+    /// the event was sent.
     EventReplay => "event-replay";
 }
 

@@ -6,6 +6,7 @@ use foca_runtime::limits::EVENTS_MAX;
 
 use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::history::{converge, expect_delivery};
+use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 use crate::check::runtime::sent_events::EVICTS_WITHIN;
 use crate::check::runtime::workload::JOIN_TIMEOUT;
@@ -58,6 +59,51 @@ pub(super) fn frozen_relay(run: &mut Run<'_>) {
     run.advance(EVICTS_WITHIN + outage);
     run.cluster.resume(DRILL);
     converge(run);
+}
+
+/// Restarts members that have handled an event, while another is stalled with the gossip about it
+/// in its socket. No later event shows the new processes that it is old.
+pub(super) fn stalled_receiver(run: &mut Run<'_>) {
+    run.workload.is_reliable = false;
+    // The stalled member must have no earlier event, or request for one, in flight.
+    run.advance(EVICTS_WITHIN);
+    let mut hosts = shuffled(&mut run.cluster.rng, 0..run.cluster.plan.nodes);
+    let stalled = hosts.swap_remove(0);
+    run.cluster.pause(DRILL, stalled);
+    // A paused virtual machine cannot tell from its timers that it was stalled.
+    if run.cluster.rng.below(2) == 0 {
+        run.cluster.freeze_clock(stalled);
+    }
+
+    // An event's age omits its time on the network, so the restarts wait for longer than that.
+    let margin = run.cluster.plan.config.probe_period * 2;
+    let delay = run.random_time(margin);
+    run.advance(delay);
+    let event = run.workload.send_event(&mut run.cluster, hosts[0]);
+    let event = event.expect("an idle member accepts an event");
+    run.advance(margin);
+
+    // A member that keeps running knows the event's real age.
+    hosts.truncate(hosts.len() - run.cluster.rng.below(2) as usize);
+    for host in &hosts {
+        run.cluster.crash(*host);
+        run.cluster.start(*host);
+    }
+    let outage = run.random_outage();
+    run.advance(outage);
+    run.cluster.resume(DRILL);
+    converge(run);
+    run.advance(EVICTS_WITHIN);
+
+    for host in hosts {
+        if run.cluster.processes[&host]
+            .events_received
+            .contains(&event)
+        {
+            let seen = format!("{host} receives event {event} from before its start");
+            run.cluster.violate(Invariant::EventReplay, seen);
+        }
+    }
 }
 
 /// Sends `count` events from random `hosts`.

@@ -20,7 +20,7 @@ const DRILLS_PER_RUN: usize = 3;
 
 type Drill = fn(&mut Run<'_>);
 
-const DRILLS: [(&str, Drill); 18] = [
+const DRILLS: [(&str, Drill); 19] = [
     ("step down", election::step_down),
     ("stray writer", election::stray_writer),
     ("outage of the leader", election::leader_outage),
@@ -30,6 +30,7 @@ const DRILLS: [(&str, Drill); 18] = [
     ("slow join", join::slow_join),
     ("seed alias", join::seed_alias),
     ("small MTU", join::small_mtu),
+    ("stalled receiver", events::stalled_receiver),
     ("stall", health::stall),
     ("tolerated pause", health::tolerated_pause),
     ("send errors", health::send_errors),
