@@ -195,6 +195,14 @@ TRADE_OFFS = [
         lambda case: Margin(1, 3 * PROBE_PERIOD_MS[case.preset] / 1_000),
         "hosts that fall silent together are declared down up to three probe periods later",
     ),
+    TradeOff(
+        "50b728da",
+        ["user_event_seconds_median", "user_event_seconds_p99"],
+        # That release pushed an event only after five seconds without another.
+        lambda case: case.preset == "wan" and 0 < case.user_events_per_period <= 1,
+        lambda case: Margin(3, PROBE_PERIOD_MS[case.preset] / 10_000),
+        "an event is always pulled, in three trips per hop, so that a stall cannot hide its age",
+    ),
 ]
 
 # docs/PERFORMANCE.md states these under "Sizing", and examples/firmware/README.md the last.

@@ -6,7 +6,7 @@
 pub(crate) mod anti_entropy;
 mod greetings;
 mod pull;
-pub(crate) mod push;
+mod push;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -32,9 +32,6 @@ const BURST_ITEMS_MIN: usize = 16;
 /// Interval between gossip rounds for metadata and events if membership gossip is disabled.
 const INTERVAL_DEFAULT: Duration = Duration::from_millis(200);
 
-/// Age up to which an event may still be spreading, if the gossip queue fits into one round.
-pub(crate) const SPREAD: Duration = Duration::from_secs(5);
-
 pub(crate) struct Gossip {
     /// Keys of the items to announce in the next rounds.
     queue: VecDeque<Key>,
@@ -48,10 +45,6 @@ pub(crate) struct Gossip {
     successor: u8,
     /// Whether a round had many items since the queue was last empty.
     is_burst: bool,
-    /// When the earlier events have spread. A push before then could overtake one of them.
-    quiet_at: Instant,
-    /// Whether the latest event is pushed.
-    pushes_event: bool,
 }
 
 impl Gossip {
@@ -63,8 +56,6 @@ impl Gossip {
             busy_until: Instant::ZERO,
             successor: 0,
             is_burst: false,
-            quiet_at: Instant::ZERO,
-            pushes_event: false,
         }
     }
 
@@ -97,20 +88,11 @@ impl Gossip {
         if self.queue.len() >= 2 * store.visible() {
             self.queue.retain(|key| store.get(*key).is_some());
         }
-        if is_event(key) {
-            self.pushes_event = now >= self.quiet_at;
-            self.suspend_event_pushes(now);
-        }
         // Only a value has several versions, and a burst of events makes the queue long.
         if is_event(key) || !self.queue.contains(&key) {
             self.queue.push_back(key);
         }
         self.expedite(now);
-    }
-
-    /// Makes peers pull the next events, because an earlier one may still be spreading.
-    pub(crate) fn suspend_event_pushes(&mut self, now: Instant) {
-        self.quiet_at = now + SPREAD;
     }
 
     /// Resumes gossip that stopped for lack of a peer.
@@ -201,9 +183,7 @@ impl Gossip {
         });
         for to in targets {
             // Several new items share one pull, which is cheaper than a copy of each for every peer.
-            if let [key] = new_keys[..]
-                && (self.pushes_event || !is_event(key))
-            {
+            if let [key] = new_keys[..] {
                 outbox.push(to, Message::Change(key));
             }
             for key in &keys {

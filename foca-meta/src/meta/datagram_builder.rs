@@ -181,13 +181,9 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         false
     }
 
-    /// Writes a small event, or a small change of a metadata value if the peer supports patches.
+    /// Writes the latest change of a metadata value, if it is small and the peer supports patches.
     fn write_change(&self, key: Key, writer: &mut Writer<'_>) -> Option<()> {
         let item = self.store.get(key)?;
-        if let Some(age) = item.age.filter(|_| item.bytes.len() <= CHANGE_BYTES_MAX) {
-            return write_event(writer, self.codec, item, age.millis_at(self.now));
-        }
-
         let is_change = !is_event(key) && item.version > 1;
         // Up to 0.1.2, a patch that does not apply restarts a transfer of several datagrams, which
         // frequent changes would never let finish.

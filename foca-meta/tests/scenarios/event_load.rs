@@ -488,10 +488,8 @@ fn leave_just_after_meeting_an_old_cluster_reports_undelivered_events() {
 #[test]
 fn relay_that_was_paused_with_an_event_in_its_socket_causes_no_duplicate() {
     let mut cluster = old_cluster(4, 1);
-    // Pause member 3 as soon as it has requested the event, which is too large for a push.
-    let usual = std::mem::replace(&mut cluster.payload_bytes, 200);
+    // Pause member 3 as soon as it has requested the event.
     cluster.burst(0..1, 1);
-    cluster.payload_bytes = usual;
     let has_sent = |cluster: &Cluster| cluster.stats().last().map(|stats| stats.datagrams_sent);
     let before = has_sent(&cluster);
     while has_sent(&cluster) == before {

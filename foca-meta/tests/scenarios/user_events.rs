@@ -356,36 +356,60 @@ fn full_history_does_not_lower_the_size_of_a_burst() {
     assert_eq!(received(&network, 1).len(), 640);
 }
 
-fn far_cluster(members: u16) -> Hosts {
-    let mut network = cluster(members, 1);
+/// Rule: EVENT-3
+#[test]
+fn event_that_was_sent_during_a_stall_reaches_no_later_process() {
+    for (stall, is_clock_frozen) in [
+        (millis(600), false),
+        (seconds(10), false),
+        (seconds(10), true),
+    ] {
+        let mut network = cluster(2, 15);
+        network.pause(&addr(1));
+        assert_eq!(send(&mut network, 0, b"reboot"), Ok(()));
+        network.run_for(stall / 2);
+        let restarted = Host::new(0, 2, network.now());
+        join(&mut network, restarted, 1);
+        network.run_for(stall / 2);
+
+        if is_clock_frozen {
+            network.with(&addr(1), |host, _| host.clock_lag = stall);
+        }
+        network.resume(&addr(1));
+        network.run_for(seconds(60));
+        assert_eq!(send(&mut network, 1, b"later"), Ok(()));
+        network.run_for(seconds(5));
+        assert_eq!(
+            received(&network, 0),
+            [b"later"],
+            "{stall:?}, {is_clock_frozen}"
+        );
+    }
+}
+
+/// Rule: EVENT-3
+#[test]
+fn stalled_member_gets_the_event_once() {
+    for stall in [millis(10), seconds(2), seconds(20)] {
+        let mut network = cluster(3, 16);
+        network.pause(&addr(1));
+        assert_eq!(send(&mut network, 0, b"reboot"), Ok(()));
+        network.run_for(stall);
+        network.resume(&addr(1));
+        network.run_for(seconds(60));
+        for n in 0..3 {
+            assert_eq!(received(&network, n), [b"reboot"], "{n}, {stall:?}");
+        }
+    }
+}
+
+#[test]
+fn small_event_does_not_overtake_a_large_one() {
+    let mut network = cluster(2, 1);
     network.set_link(Link {
         latency: millis(100)..=millis(100),
         ..Link::default()
     });
-    network
-}
-
-/// Rule: EVENT-11
-#[test]
-fn only_a_small_event_after_a_quiet_spell_is_pushed() {
-    let mut network = far_cluster(2);
-    for (quiet, len, trips) in [(0, 64, 1), (4, 1, 3), (4, 1, 3), (5, 1, 1), (5, 65, 3)] {
-        network.run_for(seconds(quiet));
-        clear_records(&mut network);
-        let sent_at = network.now();
-        assert_eq!(send(&mut network, 0, &vec![0; len]), Ok(()));
-        assert!(
-            network.run_until_condition(sent_at + seconds(1), |it| !received(it, 1).is_empty())
-        );
-        let took = network.now().duration_since(sent_at);
-        assert_eq!(took, millis(100) * trips, "{len} bytes after {quiet} s");
-    }
-}
-
-/// Rule: EVENT-11
-#[test]
-fn small_event_does_not_overtake_a_large_one() {
-    let mut network = far_cluster(2);
     for gap in [0, 10, 150] {
         clear_records(&mut network);
         assert_eq!(send(&mut network, 0, &[0; 200]), Ok(()));
@@ -394,22 +418,4 @@ fn small_event_does_not_overtake_a_large_one() {
         network.run_for(seconds(10));
         assert_eq!(received(&network, 1), [vec![0; 200], vec![1]], "{gap} ms");
     }
-}
-
-/// Rule: EVENT-11
-#[test]
-fn relay_that_lacks_the_earlier_event_does_not_push_the_later_one() {
-    let mut network = far_cluster(3);
-    network.partition(|from, to| (*from, *to) == (addr(0), addr(2)));
-    network.with(&addr(1), |host, _| host.path_bytes_max = 500);
-    assert_eq!(send(&mut network, 0, &[0; 1_000]), Ok(()));
-    network.run_for(millis(10));
-    assert_eq!(send(&mut network, 0, &[1]), Ok(()));
-
-    let [at_relay, behind_relay] = [1, 2].map(|n| {
-        let end = network.now() + seconds(5);
-        assert!(network.run_until_condition(end, |it| received(it, n) == [[1]]));
-        network.now()
-    });
-    assert!(behind_relay >= at_relay + millis(300));
 }
