@@ -371,10 +371,10 @@ def stop(*_: object) -> None:
     raise SystemExit("interrupted")
 
 
-def enter_namespace() -> None:
+def enter_namespace(*unshare_flags: str) -> None:
     """Restart this script in a new network namespace, and make signals end its processes."""
     if IN_NAMESPACE not in os.environ:
-        command = ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv]
+        command = ["unshare", "--map-root-user", "--net", *unshare_flags, sys.executable, *sys.argv]
         os.execvpe("unshare", command, {**os.environ, IN_NAMESPACE: "1"})
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for number in STOP_SIGNALS:
