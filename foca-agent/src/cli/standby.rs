@@ -27,8 +27,8 @@ impl StandbyOptions {
         let mut parts = words.splitn(2, |word| word == "--");
         let (Some(options), Some(command @ [_, ..])) = (parts.next(), parts.next()) else {
             return Err(invalid(
-                "put `--` between the agent's options and the command: foca-agent standby --config \
-                 FILE -- COMMAND",
+                "give the agent's options and a command, and put `--` between them: foca-agent \
+                 standby --config FILE -- COMMAND",
             ));
         };
 

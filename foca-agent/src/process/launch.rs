@@ -61,7 +61,8 @@ fn check_file(path: &Path) -> io::Result<()> {
     let mut head = Vec::new();
     let _ = File::open(path).and_then(|file| file.take(256).read_to_end(&mut head));
     if let Some(line) = String::from_utf8_lossy(&head).strip_prefix("#!")
-        && let Some(interpreter) = line.trim_start().split([' ', '\t', '\n']).next()
+        && let Some((line, _)) = line.split_once('\n')
+        && let Some(interpreter) = line.split([' ', '\t']).find(|word| !word.is_empty())
         && let Err(error) = access(interpreter, AccessFlags::X_OK).map_err(io::Error::from)
     {
         let problem = format!("its interpreter {interpreter:?}: {error}");

@@ -78,7 +78,9 @@ impl<'a> Supervisor<'a> {
                 }
                 status = wait(&mut self.command) => {
                     let code = exit_code(status?);
-                    info!("the command exited with code {code}, so this host leaves");
+                    if !is_stopping {
+                        warn!("the command exited with code {code}, so this host leaves");
+                    }
                     return Ok(code);
                 }
                 status = agent.wait() => return Ok(report_agent_exit(status?)),
@@ -115,7 +117,7 @@ impl<'a> Supervisor<'a> {
         let reason = match report {
             Report::Leading => "this host was stalled",
             Report::Following => "another host leads",
-            Report::NoLeader => "there is no leader, which needs a quorum of connected hosts",
+            Report::NoLeader => "there is no leader: it stalls, or too few hosts are connected",
             Report::Unresponsive => "the agent does not respond",
         };
         match action {
@@ -184,7 +186,7 @@ fn report_agent_exit(status: ExitStatus) -> u8 {
     let code = exit_code(status);
     match code {
         0 => info!("stopping, because the agent has left"),
-        BIND_FAILED => error!("the agent cannot listen; {OWN_CONFIG}"),
+        BIND_FAILED => error!("the agent cannot listen; if its address is in use: {OWN_CONFIG}"),
         _ => error!("stopping, because the agent exited with code {code}"),
     }
     code

@@ -226,9 +226,13 @@ fn mistakes_fail_at_once_and_name_the_remedy() {
     let cluster = TestCluster::new("standby");
     let (host, socket) = cluster.start("host", &["--election=cron"]);
     assert_eq!(cli(&socket, "wait").0, 0);
-    for (name, mode) in [("plain", 0o644), ("crlf", 0o755)] {
+    for (name, text, mode) in [
+        ("plain", "true", 0o644),
+        ("crlf", "#!/bin/sh\r\n", 0o755),
+        ("bare", "#!\ntrue\n", 0o755),
+    ] {
         let path = cluster.directory.join(name);
-        fs::write(&path, "#!/bin/sh\r\n").expect("a file");
+        fs::write(&path, text).expect("a file");
         fs::set_permissions(path, Permissions::from_mode(mode)).expect("a file");
     }
 
@@ -254,7 +258,7 @@ fn mistakes_fail_at_once_and_name_the_remedy() {
         ("--quorum=2 --election=a -- ./plain", 126, "denied"),
         ("--quorum=2 --election=a -- /", 126, "denied"),
         ("--quorum=2 --election=a -- ./crlf", 127, r#""/bin/sh\r""#),
-        ("--quorum=2 --election=cron -- true", 4, "its own port"),
+        ("--quorum=2 --election=cron -- ./bare", 4, "its own port"),
         (
             "--quorum=2 --election=a --cluster=standby -- true",
             4,
