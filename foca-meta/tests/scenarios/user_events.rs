@@ -368,6 +368,7 @@ fn event_that_was_sent_during_a_stall_reaches_no_later_process() {
         network.pause(&addr(1));
         assert_eq!(send(&mut network, 0, b"reboot"), Ok(()));
         network.run_for(stall / 2);
+        network.remove(&addr(0));
         let restarted = Host::new(0, 2, network.now());
         join(&mut network, restarted, 1);
         network.run_for(stall / 2);

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::client::{TestCluster, cli};
+use crate::support::client::{TestCluster, cli, cli_output};
 use crate::support::harness::{
     HANG_TIMEOUT, KillOnDrop, Lines, TIMEOUT, bound_addr, command, launcher, run_to_completion,
     signal, wait_until,
@@ -73,7 +73,7 @@ impl Wrapper {
     }
 
     fn cli(&self, line: &str) -> String {
-        cli(&self.directory.path().join("sock"), line).1
+        cli_output(&self.directory.path().join("sock"), line).1
     }
 
     /// Returns the exit code and the output. That ends only once all descendants have exited.
