@@ -12,7 +12,8 @@ use foca_core::{
 };
 use support::fixture::{Fixture, receivers};
 use support::{
-    Id, Policy, addr, id, member, millis, on_both_wires, seconds, transmits, without_local_health,
+    Id, Policy, addr, id, member, millis, on_both_wires, salted, seconds, transmits,
+    without_local_health,
 };
 
 fn configs() -> [Config; 2] {
@@ -125,7 +126,7 @@ fn datagram_size_must_fit_identity() {
             codec: PostcardCodec,
             broadcasts: Policy::default(),
             envelope: Box::new(CheckedEnvelope::default()),
-            seed: 1,
+            seed: salted(1),
         };
         let tiny = config
             .with(|settings| settings.datagram_bytes_max = 64)
@@ -162,7 +163,7 @@ fn accepted_size_fits_every_message() {
                 codec: PostcardCodec,
                 broadcasts: Policy::default(),
                 envelope: Box::new(CheckedEnvelope::default()),
-                seed: 1,
+                seed: salted(1),
             };
             Foca::new(setup, Instant::ZERO).ok()
         });

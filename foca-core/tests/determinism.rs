@@ -4,7 +4,9 @@ use crate::support;
 
 use foca_core::Config;
 use foca_sim_network::{Link, Network};
-use support::{Cluster, Id, addr, announce, id, id_gen, millis, node, on_both_wires, seconds};
+use support::{
+    Cluster, Id, addr, announce, id, id_gen, millis, node, on_both_wires, salted, seconds,
+};
 
 /// Runs a cluster through packet loss, a partition, a crash, a restart, a leave and a stall.
 fn run_with_faults(config: &Config, network_seed: u64, node_seed: u64) -> Cluster<Id> {
@@ -14,7 +16,7 @@ fn run_with_faults(config: &Config, network_seed: u64, node_seed: u64) -> Cluste
         duplicate_per_million: 10_000,
         ..Link::default()
     };
-    let mut network = Network::new(network_seed).with_link(link);
+    let mut network = Network::new(salted(network_seed)).with_link(link);
     for n in 0..8 {
         let seed = node_seed * 100 + u64::from(n);
         network.insert(addr(n), node(id(n), config.clone(), seed));

@@ -9,7 +9,7 @@ use foca_sim_network::{Link, Network};
 use proptest::prelude::*;
 use support::{
     Cluster, Id, Policy, addr, announce, both_wires, id, id_gen, millis, node, node_with,
-    on_both_wires,
+    on_both_wires, salted,
 };
 
 const STATES: [State; 4] = [State::Alive, State::Suspect, State::Down, State::Left];
@@ -230,7 +230,7 @@ proptest! {
                 duplicate_per_million: 50_000,
                 ..Link::default()
             };
-            let mut network = Network::new(seed).with_link(rough);
+            let mut network = Network::new(salted(seed)).with_link(rough);
             for n in 0..6 {
                 let node = node_with(id(n), config.clone(), Policy::everything(), seed ^ u64::from(n));
                 network.insert(addr(n), node);

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use foca_core_support::salted;
 use foca_runtime::crypto::CheckedEnvelope;
 use foca_runtime::error::StartError;
 use foca_runtime::io::Instant;
@@ -25,7 +26,7 @@ fn addr(n: u16) -> SocketAddr {
 fn node(n: u16, seeds: &[u16]) -> PlainNode {
     let config = NodeConfig::new(NodeId::new(addr(n), 1), PostcardCodec)
         .config(Config::simple())
-        .random_seed(u64::from(n))
+        .random_seed(salted(u64::from(n)))
         .seeds(seeds.iter().map(|seed| addr(*seed)));
     Node::new(config, Instant::ZERO).expect("a valid configuration")
 }
@@ -66,7 +67,7 @@ fn default_random_seed_differs_between_nodes() {
     let config = || NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec);
     // Each announce carries a random nonce.
     assert_ne!(announcement(config()), announcement(config()));
-    let repeated = || announcement(config().random_seed(1));
+    let repeated = || announcement(config().random_seed(salted(1)));
     assert_eq!(repeated(), repeated());
 }
 

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::UNIX_EPOCH;
 
+use foca_core_support::salted;
 use foca_runtime::crypto::{CheckedEnvelope, KeyId, Plaintext};
 use foca_runtime::error::{ConfigError, KeysError, SecretError, StartError};
 use foca_runtime::io::Instant;
@@ -21,7 +22,7 @@ fn id(n: u16) -> NodeId {
 }
 
 fn configured(n: u16) -> Configured {
-    NodeConfig::new(id(n), PostcardCodec).random_seed(u64::from(n))
+    NodeConfig::new(id(n), PostcardCodec).random_seed(salted(u64::from(n)))
 }
 
 fn started(config: Configured) -> PlainNode {

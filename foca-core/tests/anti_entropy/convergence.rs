@@ -13,7 +13,9 @@ use foca_sim_network::{Link, Network};
 use support::anti_entropy::{Entry, alive, record_bytes};
 use support::view::View;
 use support::wire::{Packet, packet};
-use support::{Cluster, Id, addr, at, events, form_cluster, id, id_gen, millis, node, seconds};
+use support::{
+    Cluster, Id, addr, at, events, form_cluster, id, id_gen, millis, node, salted, seconds,
+};
 
 use State::{Alive, Down, Left};
 
@@ -118,7 +120,7 @@ fn run_acking(
 
 /// Creates two nodes that hold different records and have finished gossiping them.
 fn diverged_pair(sets: &[Vec<Member<Id>>; 2], seed: u64, link: &Link) -> (Cluster, Capture) {
-    let mut network: Cluster = Network::new(seed).with_link(link.clone());
+    let mut network: Cluster = Network::new(salted(seed)).with_link(link.clone());
     let config = Config::local()
         .with(|settings| {
             settings.periodic_announce_to_down = None;
@@ -234,7 +236,7 @@ fn joiner_learns_cluster_from_one_peer() {
         settings.reconciliation_bytes_per_second = 28_000.try_into().expect("nonzero");
     });
     for config in [Config::lan(), tight.expect("valid config")] {
-        let mut network: Cluster = Network::new(1);
+        let mut network: Cluster = Network::new(salted(1));
         let all = (2..2 + JOINED).map(|n| Member::alive(id(n)));
         let mut server = node(id(1), config.clone(), 1);
         server.restore(Instant::ZERO, all);

@@ -9,7 +9,9 @@ use foca_core::{Config, Event, Message, State};
 use foca_sim_network::cluster::views_complete;
 use foca_sim_network::{Link, Network};
 use support::fixture::{Fixture, index_of};
-use support::{Cluster, addr, announce, at, events, id, member, millis, node, seconds, state};
+use support::{
+    Cluster, addr, announce, at, events, id, member, millis, node, salted, seconds, state,
+};
 
 const TOLERANCE: Duration = seconds(10);
 const VICTIM: u16 = 1;
@@ -49,7 +51,7 @@ impl Case {
     fn start_mixed(self, config: impl Fn(u16) -> Config) -> Cluster {
         // A migrating VM loses the datagrams that a stopped process finds in its socket buffer.
         let socket_buffer = if self.seed % 4 < 2 { 256 } else { 0 };
-        let mut network = Network::new(self.seed).with_socket_buffer(socket_buffer);
+        let mut network = Network::new(salted(self.seed)).with_socket_buffer(socket_buffer);
         for n in 0..self.members {
             let mut node = node(id(n), config(n), self.seed * 1_000 + u64::from(n));
             node.enable_port_unreachable();

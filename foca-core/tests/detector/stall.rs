@@ -7,7 +7,7 @@ use foca_sim_network::Network;
 use foca_sim_network::cluster::views_complete;
 use support::fixture::{Fixture, receivers};
 use support::{
-    Cluster, Id, addr, announce, at, both_wires, events, id, node, on_both_wires, seconds,
+    Cluster, Id, addr, announce, at, both_wires, events, id, node, on_both_wires, salted, seconds,
 };
 
 /// Advances the clock by ten seconds without polling the node.
@@ -54,7 +54,7 @@ fn buffered_ack_completes_probe() {
 /// Creates a cluster whose member 4 has just resumed from a ten-second stall, with up to
 /// `socket_buffer` datagrams buffered.
 fn paused(config: &Config, seed: u64, socket_buffer: usize) -> Cluster {
-    let mut network = Network::new(seed).with_socket_buffer(socket_buffer);
+    let mut network = Network::new(salted(seed)).with_socket_buffer(socket_buffer);
     for n in 0..8 {
         let seed = seed * 100 + u64::from(n);
         network.insert(addr(n), node(id(n), config.clone(), seed));

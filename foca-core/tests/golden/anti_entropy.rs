@@ -11,7 +11,7 @@ use support::anti_entropy::{
 };
 use support::view::{View, siphash, summary};
 use support::wire::{Packet, exchange, packet, sealed, sent};
-use support::{Node, id, node};
+use support::{Node, Policy, id, node, unsalted_node};
 
 use State::{Alive, Down, Left};
 
@@ -197,7 +197,12 @@ fn node_a() -> Node<SocketAddr> {
         settings.reconciliation = Some(support::seconds(5).into());
         settings.suspicion = support::seconds(600).into();
     });
-    let mut node = node(named(0), config.expect("valid config"), 1);
+    let mut node = unsalted_node(
+        named(0),
+        config.expect("valid config"),
+        Policy::default(),
+        1,
+    );
     node.restore(NOW, [Member::alive(named(1))]);
     let suspicion = packet(named(1), named(0), Message::Gossip);
     exchange(

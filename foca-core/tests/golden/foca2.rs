@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 
 use foca_core::{Config, Event, Instant, Member, Message, Periodic, Reject, State, Timer, Wire};
 use support::wire::{Packet, next_ping, packet, receive};
-use support::{Node, Policy, drain_events, node_with, seconds, transmits};
+use support::{Node, Policy, drain_events, seconds, transmits, unsalted_node};
 
 use State::{Alive, Down, Suspect};
 
@@ -77,7 +77,7 @@ fn node_a(updates: impl IntoIterator<Item = Member<SocketAddr>>) -> GoldenNode {
         settings.periodic_gossip = task;
         settings.suspicion = seconds(600).into();
     });
-    let mut node = node_with(a(), config.expect("valid config"), Policy::versions(), 1);
+    let mut node = unsalted_node(a(), config.expect("valid config"), Policy::versions(), 1);
     node.merge(NOW, updates);
     node
 }
@@ -209,7 +209,7 @@ fn ack_without_updates_has_zero_count() {
 }
 
 fn node_b() -> GoldenNode {
-    node_with(b(), Config::simple().foca2(), Policy::versions(), 1)
+    unsalted_node(b(), Config::simple().foca2(), Policy::versions(), 1)
 }
 
 /// Rule: 3.1

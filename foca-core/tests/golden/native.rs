@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use foca_core::{Config, Instant, Member, Message, Periodic, State, Wire};
 use support::wire::{Packet, exchange, next_ping, packet, receive, sent};
-use support::{Node, Policy, node_with, seconds};
+use support::{Node, Policy, seconds, unsalted_node};
 
 use State::{Alive, Down, Left, Suspect};
 
@@ -136,7 +136,7 @@ type GoldenNode = Node<SocketAddr>;
 /// Creates node a at incarnation 300, with the `known` members and no pending updates.
 fn node_a(known: impl IntoIterator<Item = Member<SocketAddr>>) -> GoldenNode {
     let config = Config::simple().with(|settings| settings.suspicion = seconds(600).into());
-    let mut node = node_with(a(), config.expect("valid config"), Policy::everything(), 1);
+    let mut node = unsalted_node(a(), config.expect("valid config"), Policy::everything(), 1);
     node.restore(NOW, [Member::alive(b())]);
     let suspicion = packet(b(), a(), Message::Gossip).members([record(a(), 299, Suspect)]);
     let mut sent = exchange(&mut node, NOW, &suspicion);
@@ -303,7 +303,7 @@ fn core_encodes_examples() {
 #[test]
 fn core_decodes_examples() {
     for (example, packet) in EXAMPLES.iter().zip(packets()) {
-        let mut node = node_with(b(), Config::simple(), Policy::everything(), 1);
+        let mut node = unsalted_node(b(), Config::simple(), Policy::everything(), 1);
         node.restore(NOW, [Member::alive(a())]);
         assert_eq!(node.handle_datagram(NOW, &bytes(example)), Ok(()));
         let expected = record(a(), 300, Alive);

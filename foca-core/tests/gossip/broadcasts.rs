@@ -11,7 +11,7 @@ use support::fixture::{Fixture, receivers};
 use support::wire::{Packet, packet};
 use support::{
     Cluster, Id, Policy, addr, announce, at, id, id_gen, member, millis, node_with, on_both_wires,
-    seconds, transmits, without_down_grace,
+    salted, seconds, transmits, without_down_grace,
 };
 
 /// Returns configs that transmit each update and broadcast three times.
@@ -317,7 +317,7 @@ fn oversized_broadcast_is_rejected() {
 #[test]
 fn largest_broadcast_reaches_all_members() {
     for config in on_both_wires(&Config::lan()) {
-        let mut network: Cluster = Network::new(3);
+        let mut network: Cluster = Network::new(salted(3));
         for n in 0..8 {
             let node = node_with(id(n), config.clone(), Policy::versions(), n.into());
             network.insert(addr(n), node);

@@ -7,7 +7,8 @@ use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Identity, Instant, Member, Message, State, Wire};
 use support::wire::{Packet, exchange, packet, receive, sent};
 use support::{
-    Id, Node, Policy, VarLenId, addr, at, id, id_gen, member, millis, node, node_with, seconds,
+    Id, Node, Policy, VarLenId, addr, at, id, id_gen, member, millis, node, node_with, salted,
+    seconds,
 };
 
 use State::{Alive, Down, Suspect};
@@ -346,7 +347,7 @@ fn identities_of_any_length_can_join() {
 #[test]
 fn mutual_challenges_terminate() {
     for message in [Message::Gossip, Message::Ping { number: 5 }] {
-        let mut network = foca_sim_network::Network::new(1);
+        let mut network = foca_sim_network::Network::new(salted(1));
         for n in 0..2 {
             network.insert(addr(n), node(id(n), Config::simple(), u64::from(n)));
         }

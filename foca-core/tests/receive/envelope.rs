@@ -8,7 +8,7 @@ use foca_core::{
     Setup, State,
 };
 use support::wire::{exchange, packet};
-use support::{Id, Node, Policy, at, id, member, node, transmits};
+use support::{Id, Node, Policy, at, id, member, node, salted, transmits};
 
 const NOW: Instant = Instant::ZERO;
 
@@ -63,7 +63,7 @@ fn with_envelope(config: Config, envelope: TestEnvelope) -> Result<Node, ConfigE
         codec: PostcardCodec,
         broadcasts: Policy::default(),
         envelope: Box::new(envelope),
-        seed: 1,
+        seed: salted(1),
     };
     Foca::new(setup, NOW)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use foca_base::random::Random;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Instant, Member as Record, Setup};
-use foca_core_support::{Id, Node, Policy, id_gen, millis};
+use foca_core_support::{Id, Node, Policy, id_gen, millis, salted};
 use foca_meta::{Meta, MetaSettings, QueryError, UserQuery};
 use foca_sim_network::Machine;
 
@@ -124,19 +124,20 @@ impl Member {
             config.extensions = true;
             config.pause_tolerance = pause_tolerance;
         });
+        let seed = salted(seed.into());
         let setup = Setup {
             identity: id,
             config: config.expect("valid"),
             codec: PostcardCodec,
             broadcasts: Policy::default(),
             envelope: Box::new(CheckedEnvelope::default()),
-            seed: seed.into(),
+            seed,
         };
         let mut foca = Foca::new(setup, now).expect("valid");
         let peers = peers.iter().filter(|peer| **peer != id);
         foca.restore(now, peers.map(|peer| Record::alive(*peer)));
         Self {
-            meta: Meta::new(settings, seed.into(), now, &foca),
+            meta: Meta::new(settings, seed, now, &foca),
             foca,
             load: Load::None,
             responders: &[RESPONDER],

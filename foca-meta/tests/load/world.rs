@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use foca_core::Instant;
-use foca_core_support::{Id, addr, id_gen, millis, seconds};
+use foca_core_support::{Id, addr, id_gen, millis, salted, seconds};
 use foca_meta::{MetaSettings, MetaStats};
 use foca_sim_network::{Link, Network};
 
@@ -155,7 +155,7 @@ impl World {
     pub(crate) fn new(plan: Plan) -> Self {
         let members = FIRST_CALLER + plan.callers.len() as u16;
         let mut world = Self {
-            network: Network::new(plan.seed.into()),
+            network: Network::new(salted(plan.seed.into())),
             ids: (0..members).map(|n| id_gen(n, 1)).collect(),
             starts: plan.seed << 12,
             metadata: (Vec::new(), Instant::ZERO),

@@ -1,6 +1,7 @@
 //! Anti-entropy: catching up after a late join or a partition.
 
 use foca_core::Config;
+use foca_core_support::salted;
 use foca_meta::MetaSettings;
 use foca_sim_network::{Link, Network};
 
@@ -26,7 +27,7 @@ fn new_member_learns_all_metadata_quickly() {
 fn cold_start_with_loss_ends_soon_after_membership_converges() {
     const MEMBERS: u16 = 60;
     for seed in 1..=8 {
-        let mut network = Network::new(seed);
+        let mut network = Network::new(salted(seed));
         for n in 0..MEMBERS {
             join(&mut network, with_value(n), 0);
         }

@@ -1,6 +1,7 @@
 //! Bandwidth and latency of metadata in a large cluster.
 
 use foca_core::{Config, Event, Instant};
+use foca_core_support::salted;
 use foca_meta::MetaSettings;
 use foca_sim_network::Network;
 
@@ -21,7 +22,7 @@ fn sent(network: &Hosts) -> u64 {
 #[test]
 fn start_of_a_whole_cluster_takes_few_datagrams() {
     const MEMBERS: u16 = 100;
-    let mut network = Network::new(1);
+    let mut network = Network::new(salted(1));
     for n in 0..MEMBERS {
         join(&mut network, with_value(n), 0);
     }
@@ -37,7 +38,7 @@ fn start_of_a_whole_cluster_takes_few_datagrams() {
 #[ignore = "long simulation, which the gate runs"]
 fn constant_changes_of_all_stay_within_the_limit() {
     const MEMBERS: u16 = 200;
-    let mut network = Network::new(1);
+    let mut network = Network::new(salted(1));
     let mut settings = MetaSettings::default();
     settings.spread_bytes_per_second = 8_192.try_into().expect("positive");
     let host = |n| Host::with(n, 1, &Config::lan(), Some(settings.clone()), Instant::ZERO);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use foca_base::random::Random;
 use foca_core::{Config, Instant};
+use foca_core_support::salted;
 use foca_meta::{EventError, FlushError, Meta, MetaSettings, MetaStats};
 use foca_sim_network::{Link, Network};
 
@@ -42,7 +43,7 @@ impl Cluster {
 
     fn empty(config: Config, seed: u64) -> Self {
         Self {
-            network: Network::new(seed),
+            network: Network::new(salted(seed)),
             config,
             payload_bytes: 16,
             accepted: Vec::new(),

@@ -2,6 +2,7 @@
 
 use foca_codec::PostcardCodec;
 use foca_core::{Codec as _, Config};
+use foca_core_support::salted;
 use foca_meta::{MetaError, MetaSettings, VALUE_BYTES_MAX};
 use foca_sim_network::{Link, Network};
 
@@ -21,7 +22,7 @@ fn largest_value_arrives_at_20_percent_loss() {
         loss_per_million: 200_000,
         ..Link::default()
     };
-    let mut network = Network::new(1).with_link(link);
+    let mut network = Network::new(salted(1)).with_link(link);
     insert_converged(&mut network, (0..10).map(with_value).collect());
     network.run_for(seconds(30));
     for (n, len) in [(3, VALUE_BYTES_MAX), (4, 3_000)] {
@@ -45,7 +46,7 @@ fn long_round_trips_of_the_fast_preset_do_not_stop_a_pull() {
             latency: latency..=latency,
             ..Link::default()
         };
-        let mut network = Network::new(1).with_link(link);
+        let mut network = Network::new(salted(1)).with_link(link);
         let settings = Some(MetaSettings::default());
         let host = |n| Host::with(n, 1, &Config::fast(), settings.clone(), network.now());
         let hosts = (0..2).map(host).collect();
@@ -106,7 +107,7 @@ fn black_holes(network: &Hosts) -> u64 {
 #[test]
 fn values_arrive_through_an_mtu_black_hole() {
     for (seed, len) in [(1, 150), (2, 1_150), (3, 2_000), (4, 20_000)] {
-        let mut network = Network::new(seed);
+        let mut network = Network::new(salted(seed));
         for n in 0..12 {
             let mut host = Host::new(n, 1, network.now());
             // Packets of 1,200 bytes, less the IPv6 and UDP headers.

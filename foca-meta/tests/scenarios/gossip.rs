@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use foca_core::Instant;
+use foca_core_support::salted;
 use foca_sim_network::{Link, Network};
 
 use crate::support::{
@@ -117,7 +118,7 @@ fn changes_arrive_over_a_lossy_network() {
         loss_per_million: 200_000,
         ..Link::default()
     };
-    let mut network = Network::new(2).with_link(link);
+    let mut network = Network::new(salted(2)).with_link(link);
     insert_converged(&mut network, (0..30).map(with_value).collect());
     network.run_for(seconds(60));
     for n in 0..30 {

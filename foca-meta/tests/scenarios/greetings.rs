@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use foca_core::{Config, Instant, Member, State};
+use foca_core_support::salted;
 use foca_meta::MetaSettings;
 use foca_sim_network::{Access, Link, Network};
 
@@ -14,7 +15,7 @@ use crate::support::{
 
 /// Returns a network of devices that know each other.
 fn devices(numbers: Range<u16>, seed: u64) -> Hosts {
-    let mut network = Network::new(seed);
+    let mut network = Network::new(salted(seed));
     let device = |n| Host::with(n, 1, &Config::lan(), None, Instant::ZERO);
     insert_converged(&mut network, numbers.map(device).collect());
     network
@@ -87,7 +88,7 @@ fn greetings_by(responsive: u16, times: [Duration; 2], limit: Option<u32>) -> [u
     });
     let config = config.expect("valid");
     let [greeter, plain] = [Some(MetaSettings::default()), None].map(|settings| {
-        let mut network = Network::new(1);
+        let mut network = Network::new(salted(1));
         let new = |n, settings| Host::with(n, 1, &config, settings, Instant::ZERO);
         let devices = (1..=responsive).map(|n| new(n, None));
         insert_converged(&mut network, devices.chain([new(0, settings)]).collect());
@@ -135,7 +136,7 @@ fn greetings_wait_for_the_rate_limit() {
 /// Rule: META-15
 #[test]
 fn readers_greet_few_of_each_other() {
-    let mut network = Network::new(1);
+    let mut network = Network::new(salted(1));
     let readers = (0..200).map(|n| Host::new(n, 1, Instant::ZERO));
     insert_converged(&mut network, readers.collect());
     network.run_for(seconds(2));
@@ -230,7 +231,7 @@ fn values_are_requested_from_their_owners_as_soon_as_those_respond() {
     let config = config.expect("valid");
     for is_support_known in [false, true] {
         let new = |n| Host::with(n, 1, &config, Some(MetaSettings::default()), Instant::ZERO);
-        let mut network = Network::new(1);
+        let mut network = Network::new(salted(1));
         // The owners have finished their gossip with a peer each, and do not reach each other.
         for n in 1..=3 {
             let mut owner = new(n);
@@ -273,7 +274,7 @@ fn departed_members_are_not_greeted() {
         reader.foca.merge(Instant::ZERO, [record]);
         reader.drain(Instant::ZERO);
     }
-    let mut network = Network::new(1);
+    let mut network = Network::new(salted(1));
     network.insert(addr(0), reader);
     network.run_for(millis(750));
     let meta = host(&network, 0).meta.as_ref().expect("has metadata");

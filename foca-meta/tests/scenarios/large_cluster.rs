@@ -8,7 +8,7 @@ use std::rc::Rc;
 use foca_base::bytes::Writer;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Codec, Envelope as _, Instant, Member};
-use foca_core_support::Id;
+use foca_core_support::{Id, salted};
 use foca_sim_network::{Link, Machine, Network};
 use siphasher::sip::SipHasher24;
 
@@ -164,7 +164,7 @@ fn member_that_joins_ten_thousand_has_all_values_within_five_seconds() {
     let hosts: Vec<_> = (0..REAL_HOSTS)
         .map(|n| Rc::new(RefCell::new(converged_host(n))))
         .collect();
-    let mut network = Network::new(1);
+    let mut network = Network::new(salted(1));
     for n in 0..MEMBERS {
         let proxy = Node::Proxy {
             own: addr(n),

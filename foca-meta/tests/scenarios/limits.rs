@@ -4,7 +4,7 @@ use std::hash::Hasher as _;
 
 use foca_codec::PostcardCodec;
 use foca_core::{Codec, Instant};
-use foca_core_support::Id;
+use foca_core_support::{Id, salted};
 use foca_meta::{MetaSettings, MetaStats};
 use foca_sim_network::Network;
 use siphasher::sip::SipHasher24;
@@ -161,7 +161,7 @@ pub(crate) fn metadata_key(n: u16, host: &Host) -> u64 {
 #[test]
 fn response_withheld_from_unverified_peer_delays_nothing_else() {
     for items in 1..60 {
-        let mut network = Network::new(items);
+        let mut network = Network::new(salted(items));
         let mut hosts: Vec<Host> = (0..3).map(|n| Host::new(n, 1, Instant::ZERO)).collect();
         hosts[0].set(Instant::ZERO, &[7; 800]);
         let wanted = metadata_key(0, &hosts[0]);

@@ -2,6 +2,7 @@
 
 use foca_codec::PostcardCodec;
 use foca_core::{Codec as _, Instant};
+use foca_core_support::salted;
 use foca_meta::MetaStats;
 use foca_sim_network::{Link, Network};
 
@@ -20,7 +21,7 @@ fn value(len: u32, tick: u32) -> Vec<u8> {
 }
 
 fn converged(members: u16, len: u32) -> Hosts {
-    let mut network = Network::new(1);
+    let mut network = Network::new(salted(1));
     let host = |n| {
         let mut host = Host::new(n, 1, Instant::ZERO);
         host.set(Instant::ZERO, &value(len, 0));

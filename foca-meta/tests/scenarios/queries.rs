@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Instant};
-use foca_core_support::{Id, cases};
+use foca_core_support::{Id, cases, salted};
 use foca_meta::{
     MetaSettings, OUTGOING_QUERIES_MAX, PING_QUERY, QUERIES_PER_MEMBER_MAX, QUERY_BYTES_MAX,
     QueryError, RESPONSE_BYTES_MAX,
@@ -22,7 +22,7 @@ use crate::support::{
 type QueryResult = Result<Vec<u8>, QueryError>;
 
 fn members(count: u16, seed: u64, link: Link) -> Hosts {
-    let mut network = Network::new(seed).with_link(link);
+    let mut network = Network::new(salted(seed)).with_link(link);
     let host = |n| Host::new(n, 1, Instant::ZERO);
     insert_converged(&mut network, (0..count).map(host).collect());
     network.run_for(seconds(5));
@@ -302,7 +302,7 @@ fn queries_are_paced() {
 /// Rule: ASK-5
 #[test]
 fn queries_are_not_sent_to_peers_without_support() {
-    let mut network = Network::new(6);
+    let mut network = Network::new(salted(6));
     join(&mut network, Host::new(0, 1, Instant::ZERO), 0);
     join(&mut network, Host::new(1, 1, Instant::ZERO), 0);
     let settings = None::<MetaSettings>;

@@ -1,6 +1,7 @@
 //! Fairness of the rate limit on metadata changes.
 
 use foca_core::Instant;
+use foca_core_support::salted;
 use foca_sim_network::{Link, Network};
 
 use crate::support::{Hosts, addr, all_see, insert_converged, millis, seconds, set, with_value};
@@ -14,7 +15,7 @@ fn converged(members: u16) -> Hosts {
         latency: millis(1)..=millis(1),
         ..Link::default()
     };
-    let mut network = Network::new(1).with_link(link);
+    let mut network = Network::new(salted(1)).with_link(link);
     insert_converged(&mut network, (0..members).map(with_value).collect());
     network.run_for(seconds(5));
     network

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use foca_core::Instant;
+use foca_core_support::salted;
 use foca_sim_network::{Link, Network};
 
 use crate::support::{
@@ -32,7 +33,7 @@ const STEADY: Workload = Workload {
 
 impl Workload {
     fn start(self, seed: u64) -> Hosts {
-        let mut network = Network::new(seed);
+        let mut network = Network::new(salted(seed));
         let readers = (0..self.readers).map(|n| Host::new(self.writers + n, 1, Instant::ZERO));
         let hosts = (0..self.writers).map(with_value).chain(readers);
         insert_converged(&mut network, hosts.collect());
@@ -114,7 +115,7 @@ fn small_change_crosses_regions_without_pulls() {
     let large_value = |n, changes| [value(n, changes), vec![7; 200]].concat();
     let mut times = Vec::new();
     for seed in 1..=5 {
-        let mut network = Network::new(seed);
+        let mut network = Network::new(salted(seed));
         for (from, row) in (0..).zip([[1, 70, 150], [70, 1, 250], [150, 250, 1]]) {
             for (to, round_trip) in (0..).zip(row) {
                 let latency = millis(round_trip) / 2;

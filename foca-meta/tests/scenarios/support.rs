@@ -7,7 +7,7 @@ use std::time::Duration;
 use foca_base::bytes::Writer;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Identity as _, Instant, Member, Setup};
-use foca_core_support::{Id, Node, Policy};
+use foca_core_support::{Id, Node, Policy, salted};
 pub(crate) use foca_core_support::{addr, id_gen as member, millis, seconds};
 use foca_meta::{Meta, MetaSettings, MetaStats, QueryError, UserEvent, UserQuery};
 use foca_sim_network::{Machine, Network};
@@ -50,7 +50,7 @@ impl Host {
         now: Instant,
     ) -> Self {
         let config = config.with(|config| config.extensions = settings.is_some());
-        let seed = u64::from(n) * 1_000 + generation;
+        let seed = salted(u64::from(n) * 1_000 + generation);
         let setup = Setup {
             identity: member(n, generation as u16),
             config: config.expect("valid"),
@@ -169,7 +169,7 @@ impl Machine for Host {
 /// Returns a converged cluster whose members joined through member 0, each with its number as
 /// metadata.
 pub(crate) fn cluster(members: u16, seed: u64) -> Hosts {
-    let mut network = Network::new(seed);
+    let mut network = Network::new(salted(seed));
     for n in 0..members {
         let mut host = Host::new(n, 1, network.now());
         host.set(network.now(), &value(n, 0));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use foca_core::{Config, Instant};
+use foca_core_support::salted;
 use foca_meta::{EVENT_BYTES_MAX, EVENTS_MAX, EventError, MetaSettings};
 use foca_sim_network::{Link, Network};
 
@@ -97,7 +98,7 @@ fn only_the_latest_events_are_remembered() {
 /// Rule: EVENT-3
 #[test]
 fn event_age_includes_suspension() {
-    let mut network = Network::new(8);
+    let mut network = Network::new(salted(8));
     for n in 0..3 {
         join(&mut network, Host::new(n, 1, Instant::ZERO), n);
     }
@@ -178,7 +179,7 @@ fn events_wait_gives_a_total_order() {
         loss_per_million: 50_000,
         ..Link::default()
     };
-    let mut network = Network::new(5).with_link(link);
+    let mut network = Network::new(salted(5)).with_link(link);
     let mut settings = MetaSettings::default();
     settings.events_wait = seconds(3);
     let host = |n| Host::with(n, 1, &Config::lan(), Some(settings.clone()), Instant::ZERO);
@@ -199,7 +200,7 @@ fn events_wait_gives_a_total_order() {
 /// Rule: EVENT-4, EVENT-6
 #[test]
 fn node_without_peers_receives_its_own_events() {
-    let mut network = Network::new(7);
+    let mut network = Network::new(salted(7));
     join(&mut network, Host::new(0, 1, Instant::ZERO), 0);
     for number in 0..100 {
         assert_eq!(send(&mut network, 0, &[number]), Ok(()));
@@ -268,7 +269,7 @@ fn event_sent_before_joining_is_not_too_old() {
 fn node_without_peers_keeps_equal_events_apart_and_in_order() {
     let mut settings = MetaSettings::default();
     settings.events_wait = seconds(1);
-    let mut network = Network::new(11);
+    let mut network = Network::new(salted(11));
     let host = Host::with(0, 1, &Config::lan(), Some(settings), Instant::ZERO);
     join(&mut network, host, 0);
     let events = [b"b", b"b", b"a", b"c", b"a"];
@@ -284,7 +285,7 @@ fn node_without_peers_keeps_equal_events_apart_and_in_order() {
 #[test]
 fn first_event_in_a_cluster_without_metadata_does_not_wait_for_a_clock() {
     for seed in 1..=5 {
-        let mut network = Network::new(seed);
+        let mut network = Network::new(salted(seed));
         let host = |n| Host::new(n, seed, Instant::ZERO);
         insert_converged(&mut network, (0..30).map(host).collect());
         network.run_for(seconds(30));

@@ -26,6 +26,9 @@ pub struct Heap {
 
 /// Runs `work` and returns its result and its heap usage.
 pub fn measure<R>(work: impl FnOnce() -> R) -> (R, Heap) {
+    // Reading the salt allocates once, which must not count as part of the work.
+    crate::salt::salt();
+
     let live = LIVE_BYTES.get();
     let allocations = ALLOCATIONS.get();
     PEAK_BYTES.set(live);

@@ -7,6 +7,7 @@
 
 #[cfg(debug_assertions)]
 mod precompile;
+mod salt;
 
 pub mod anti_entropy;
 pub mod broadcast_policy;
@@ -24,6 +25,7 @@ use foca_sim_network::Network;
 use serde::{Deserialize, Serialize};
 
 pub use broadcast_policy::Policy;
+pub use salt::salted;
 
 /// A test identity: a socket address and a generation that `renew` increments.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
@@ -114,6 +116,15 @@ where
     I: Identity,
     PostcardCodec: Codec<I>,
 {
+    unsalted_node(identity, config, broadcasts, salted(seed))
+}
+
+/// Creates a node that ignores `FOCA_SALT`, for golden vectors.
+pub fn unsalted_node<I>(identity: I, config: Config, broadcasts: Policy<I>, seed: u64) -> Node<I>
+where
+    I: Identity,
+    PostcardCodec: Codec<I>,
+{
     let envelope = Box::new(CheckedEnvelope::default());
     let setup = Setup {
         identity,
@@ -140,7 +151,7 @@ where
     I: Identity<Addr = SocketAddr>,
     PostcardCodec: Codec<I>,
 {
-    let mut network = Network::new(seed);
+    let mut network = Network::new(salted(seed));
     for n in 0..members {
         let node = node(name(n), config.clone(), seed * 1_000 + u64::from(n));
         network.insert(addr(n), node);

@@ -3,6 +3,7 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use foca_core_support::salted;
 use foca_runtime::metadata::MetaSettings;
 use foca_runtime::testing::Heard;
 use foca_runtime::{Config, Election, NodeId, PostcardCodec};
@@ -53,7 +54,7 @@ impl Cluster {
         let member = self.net.start(n, generation, |node| {
             node.config(Config::lan())
                 .seeds([0, 1].map(Net::addr))
-                .random_seed(self.seed * 100 + u64::from(n))
+                .random_seed(salted(self.seed * 100 + u64::from(n)))
                 .meta_settings(self.settings.clone())
                 .tags([("role", "worker")])
         });

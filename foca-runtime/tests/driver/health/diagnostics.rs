@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Foca, NoBroadcasts, Setup};
+use foca_core_support::salted;
 use foca_runtime::{Config, NodeId, PostcardCodec};
 
 use crate::support::log::Log;
@@ -273,7 +274,7 @@ fn malformed_extension_datagrams_are_logged_with_their_sender() {
         codec: PostcardCodec,
         broadcasts: NoBroadcasts,
         envelope: Box::new(CheckedEnvelope::default()),
-        seed: 1,
+        seed: salted(1),
     };
     let mut sender = Foca::new(setup, net.now()).expect("valid");
     let (to, mut datagram) = (NodeId::new(Net::addr(0), 1), vec![0; 1_232]);

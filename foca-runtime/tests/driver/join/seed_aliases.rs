@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use foca_core_support::salted;
 use foca_runtime::io::Instant;
 use foca_runtime::protocol::Node;
 use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec};
@@ -63,7 +64,7 @@ type PlainNode = Node<NodeId, PostcardCodec>;
 fn node(n: u16, seeds: &[SocketAddr]) -> PlainNode {
     let config = NodeConfig::new(NodeId::new(Net::addr(n), 1), PostcardCodec)
         .secret(SECRET)
-        .random_seed(u64::from(n))
+        .random_seed(salted(u64::from(n)))
         .seeds(seeds.iter().copied());
     Node::new(config, Instant::ZERO).expect("a valid configuration")
 }

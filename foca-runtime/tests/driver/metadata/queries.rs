@@ -4,6 +4,7 @@ use std::iter::{once, repeat};
 use std::pin::pin;
 use std::time::Duration;
 
+use foca_core_support::salted;
 use foca_runtime::io::Instant;
 use foca_runtime::limits::RESPONSE_BYTES_MAX;
 use foca_runtime::protocol::Node;
@@ -133,7 +134,7 @@ fn queries_fail_when_either_node_stops() {
 #[test]
 fn stall_starts_new_query_numbers_once() {
     let id = NodeId::new(Net::addr(0), 1);
-    let config = NodeConfig::new(id, PostcardCodec).random_seed(1);
+    let config = NodeConfig::new(id, PostcardCodec).random_seed(salted(1));
     let mut now = Instant::ZERO;
     let mut node = Node::new(config, now).expect("a valid configuration");
     let mut previous = 0_u32;

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::{Duration, UNIX_EPOCH};
 
+use foca_core_support::salted;
 use foca_runtime::io::{Clock, Instant, Io};
 use foca_runtime::testing::Heard;
 use foca_runtime::{Config, Driver, NodeConfig, NodeId, PostcardCodec, start};
@@ -125,7 +126,7 @@ impl MockMember {
             .config(config)
             .seeds(seeds.iter().copied())
             .broadcasts(Heard::default())
-            .random_seed(1);
+            .random_seed(salted(1));
         let (handle, driver) = start(config, io).expect("a valid configuration");
         Self {
             handle,

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use foca_core_support::salted;
 use foca_runtime::io::{Instant, Io};
 use foca_runtime::testing::Heard;
 use foca_runtime::{Config, Driver, Event, Handle, NodeConfig, NodeId, PostcardCodec, start};
@@ -46,7 +47,7 @@ struct State {
     /// The senders and receivers between which all datagrams are lost.
     cuts: BTreeSet<(SocketAddr, SocketAddr)>,
     sent: u64,
-    /// A hash of all sent datagrams, with their arrival times and destinations.
+    /// A hash of all sent datagrams, with their arrival times and destinations. Decides random loss.
     traffic: u64,
     in_flight: BTreeMap<(Instant, u64), (SocketAddr, Datagram)>,
     sockets: BTreeMap<SocketAddr, Socket>,
@@ -109,7 +110,7 @@ impl Net {
             loss_percent: 0,
             cuts: BTreeSet::new(),
             sent: 0,
-            traffic: 0,
+            traffic: salted(0),
             in_flight: BTreeMap::new(),
             sockets: BTreeMap::new(),
         })))
@@ -206,7 +207,7 @@ impl Net {
         let config = NodeConfig::new(NodeId::new(Self::addr(n), generation), PostcardCodec)
             .config(Config::simple())
             .broadcasts(Heard::default())
-            .random_seed(u64::from(n) + 1);
+            .random_seed(salted(u64::from(n) + 1));
         let (handle, driver) = start(change(config), self.io(n)).expect("a valid configuration");
         Member {
             handle,

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use foca_core_support::salted;
 use foca_runtime::io::{Clock, Instant, TimeSource, TransportIo};
 use foca_runtime::tcp::{Limits, Network, Stream, Tcp};
 use foca_runtime::testing::Heard;
@@ -175,7 +176,7 @@ impl Cluster {
                 .config(config.clone())
                 .broadcasts(Heard::default())
                 .seeds([Net::addr(0)])
-                .random_seed(1_000 * seed + u64::from(n));
+                .random_seed(salted(1_000 * seed + u64::from(n)));
             let network = FirewalledNetwork {
                 network: cluster.streams.listen(Net::addr(n)),
                 flows: Rc::clone(&cluster.flows),
