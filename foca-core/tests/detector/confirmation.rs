@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use foca_core::{Accept, Config, Event, Instant, LocalHealth, Message, Rules, State, Wire};
-use support::fixture::{Fixture, index_of};
+use support::fixture::{Fixture, index_of, receivers};
 use support::wire::{Packet, packet};
 use support::{Id, addr, id, id_gen, member, millis, seconds};
 
@@ -31,6 +31,8 @@ struct Scenario {
     cut_off: Vec<u16>,
     /// How long after its deadline each timer fires.
     timer_delay: Duration,
+    /// The probe number of the confirmation that `fail_probe` started, if it has relays.
+    number: u32,
     log: Vec<(Instant, Packet<Id>)>,
 }
 
@@ -45,6 +47,7 @@ impl Scenario {
             responding,
             cut_off: Vec::new(),
             timer_delay: Duration::ZERO,
+            number: 0,
             log,
         }
     }
@@ -102,6 +105,35 @@ impl Scenario {
             self.advance(millis(1));
         }
         assert_eq!(self.fixture.state(VICTIM), Some(State::Alive));
+        for (_, sent) in &self.log {
+            if let Message::PingReq { target, number } = sent.header.message
+                && target == id(VICTIM)
+            {
+                self.number = number;
+            }
+        }
+    }
+
+    /// Returns the time of each `Ping` of the confirmation. Regular probes may pick the victim too.
+    fn confirmation_pings(&self) -> Vec<Instant> {
+        let pings = self.pings().into_iter();
+        pings
+            .filter(|(_, number)| *number == self.number)
+            .map(|(at, _)| at)
+            .collect()
+    }
+
+    /// Returns the destination of each `PingReq` of the confirmation, in order.
+    fn confirmation_relays(&self) -> Vec<u16> {
+        let request = Message::PingReq {
+            target: id(VICTIM),
+            number: self.number,
+        };
+        let headers = self.log.iter().map(|(_, sent)| &sent.header);
+        headers
+            .filter(|header| header.message == request)
+            .map(|header| index_of(&header.dst))
+            .collect()
     }
 
     /// Returns the time and probe number of each `Ping` sent to the victim.
@@ -152,18 +184,17 @@ fn each_round_uses_new_relays() {
     scenario.fail_probe();
     let failed = scenario.fixture.now;
     scenario.advance(millis(3_500));
-    let pings = scenario.pings();
-    assert_eq!(pings.len(), 4);
-    for ((at, number), round) in pings.iter().zip(0..) {
+    let pings = scenario.confirmation_pings();
+    assert_eq!(pings.len(), 4, "all rounds should share a probe number");
+    for (at, round) in pings.iter().zip(0..) {
         let late = at.duration_since(failed).abs_diff(seconds(round));
         assert!(late <= millis(1), "{late:?} in round {round}");
-        assert_eq!(
-            *number, pings[0].1,
-            "all rounds should share a probe number"
-        );
     }
-    let relays: BTreeSet<_> = scenario.relays().into_iter().collect();
-    assert_eq!((relays.len(), scenario.relays().len()), (12, 12));
+    let relays: BTreeSet<_> = scenario.confirmation_relays().into_iter().collect();
+    assert_eq!(
+        (relays.len(), scenario.confirmation_relays().len()),
+        (12, 12)
+    );
     assert!(!relays.contains(&VICTIM));
     assert!(scenario.events().is_empty(), "unexpected event");
 }
@@ -183,7 +214,7 @@ fn suspected_relays_are_used_last() {
         );
         scenario.log.clear();
         scenario.advance(millis(1_000));
-        let relays = scenario.relays();
+        let relays = scenario.confirmation_relays();
         let healthy_relays = relays.iter().filter(|n| **n < 2 + healthy).count();
         assert_eq!(
             (relays.len(), healthy_relays),
@@ -200,7 +231,7 @@ fn relays_are_reused() {
     scenario.fail_probe();
     scenario.advance(millis(2_500));
     assert_eq!(
-        scenario.relays().len(),
+        scenario.confirmation_relays().len(),
         6,
         "expected two relays in each of three rounds"
     );
@@ -239,14 +270,8 @@ fn suspect_gets_four_pings_per_round() {
     // The member is declared down within this time, which does not start another round.
     scenario.advance(millis(5_500));
     assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
-    let mut pings = scenario.pings();
-    let numbers: BTreeSet<_> = pings.iter().map(|(_, number)| *number).collect();
-    assert_eq!(numbers.len(), 1);
-    let mut rounds = vec![];
-    while let Some((at, _)) = pings.first().copied() {
-        rounds.push(pings.iter().filter(|ping| ping.0 == at).count());
-        pings.retain(|ping| ping.0 != at);
-    }
+    let pings = scenario.confirmation_pings();
+    let rounds: Vec<_> = pings.chunk_by(Instant::eq).map(<[_]>::len).collect();
     assert_eq!(rounds, [1, 1, 1, 4, 4]);
 }
 
@@ -302,9 +327,9 @@ fn any_ack_ends_confirmation() {
     forwarded.fail_probe();
     forwarded.relay_reply = RelayReply::Ack;
     forwarded.advance(millis(1_500));
-    let rounds = forwarded.pings().len();
+    let rounds = forwarded.confirmation_pings().len();
     forwarded.advance(millis(1_500));
-    assert_eq!(forwarded.pings().len(), rounds);
+    assert_eq!(forwarded.confirmation_pings().len(), rounds);
     assert!(forwarded.events().is_empty());
 
     // Ack with the probe number of the confirmation, then with that of the failed probe.
@@ -319,11 +344,11 @@ fn any_ack_ends_confirmation() {
         };
         scenario.fail_probe();
         scenario.advance(millis(1_500));
-        let number = if late { probe } else { scenario.pings()[0].1 };
+        let number = if late { probe } else { scenario.number };
         scenario.deliver(VICTIM, Message::Ack { number });
-        let rounds = scenario.pings().len();
+        let rounds = scenario.confirmation_pings().len();
         scenario.advance(millis(4_000));
-        assert_eq!(scenario.pings().len(), rounds);
+        assert_eq!(scenario.confirmation_pings().len(), rounds);
         assert!(scenario.events().is_empty());
     }
 }
@@ -347,13 +372,13 @@ fn ack_in_other_wire_format_counts() {
         let mut scenario = Scenario::new(&config, 2, RelayReply::Silent);
         scenario.fail_probe();
         scenario.advance(millis(500));
-        let rounds = scenario.pings().len();
-        let (from, response) = response(scenario.pings()[0].1);
+        let rounds = scenario.confirmation_pings().len();
+        let (from, response) = response(scenario.number);
         let response = packet(from, id(0), response).bytes(Wire::Foca2);
         let fixture = &mut scenario.fixture;
         assert_eq!(fixture.node.handle_datagram(fixture.now, &response), Ok(()));
         scenario.advance(millis(2_000));
-        assert_eq!(scenario.pings().len(), rounds);
+        assert_eq!(scenario.confirmation_pings().len(), rounds);
     }
 }
 
@@ -364,9 +389,9 @@ fn unrelated_acks_are_ignored() {
     let mut scenario = Scenario::new(&config(), 9, RelayReply::Silent);
     scenario.fail_probe();
     scenario.advance(millis(500));
-    let number = scenario.pings()[0].1;
+    let number = scenario.number;
     let origin = id(VICTIM);
-    let relays = scenario.relays();
+    let relays = scenario.confirmation_relays();
     let bystander = (2..=9)
         .find(|n| !relays.contains(n))
         .expect("only three of eight peers are relays");
@@ -400,7 +425,11 @@ fn unrelated_acks_are_ignored() {
         );
     }
     scenario.advance(millis(5_000));
-    assert_eq!(scenario.pings().len(), 6, "confirmation should continue");
+    assert_eq!(
+        scenario.confirmation_pings().len(),
+        6,
+        "confirmation should continue"
+    );
     assert!(scenario.events().is_empty(), "only one nack should count");
 }
 
@@ -422,9 +451,9 @@ fn newer_record_ends_confirmation() {
             Ok(())
         );
         scenario.fixture.drain_sent();
-        let rounds = scenario.pings().len();
+        let rounds = scenario.confirmation_pings().len();
         scenario.advance(millis(2_900));
-        assert_eq!(scenario.pings().len(), rounds, "{update:?}");
+        assert_eq!(scenario.confirmation_pings().len(), rounds, "{update:?}");
         assert_eq!(scenario.fixture.node.stats().checks_agreed, 0);
     }
 }
@@ -463,10 +492,19 @@ fn checks_max_limits_confirmations() {
     let sent = fixture.advance(millis(12_500));
     let stats = fixture.node.stats();
     assert_eq!((stats.checks_started, stats.checks_refused > 0), (1, true));
-    let suspects: Vec<u16> = (1..=9)
+    let suspects: BTreeSet<u16> = (1..=9)
         .filter(|n| fixture.state(*n) == Some(State::Suspect))
         .collect();
-    assert_eq!(suspects.len() as u64, stats.checks_refused);
+
+    // The first target is under confirmation. Others may be probed twice, and the last probe may
+    // still be running.
+    let mut probed = receivers(&sent, |message| matches!(message, Message::Ping { .. }));
+    let first = probed[0];
+    probed.retain(|n| *n != first);
+    let (refused, running) = probed.split_at(stats.checks_refused as usize);
+    assert!(running.len() <= 1, "{probed:?}");
+    assert_eq!(suspects, refused.iter().copied().collect());
+
     // Without a confirmation, the probe itself must use the full number of relays.
     for suspect in suspects {
         let is_ping_req = |packet: &&Packet<Id>| matches!(packet.header.message, Message::PingReq { target, .. } if index_of(&target) == suspect);

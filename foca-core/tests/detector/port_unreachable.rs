@@ -44,6 +44,19 @@ fn with_verified_peers(config: &Config) -> Fixture {
     fixture.with_verified_peers()
 }
 
+/// Returns a node whose current probe is not of the victim, so that an ICMP error can start a
+/// confirmation.
+fn probing_another_peer() -> Fixture {
+    let mut fixture = with_verified_peers(&config());
+    loop {
+        let (target, number) = fixture.next_probe();
+        fixture.exchange(target, Message::Ack { number });
+        if target != VICTIM {
+            return fixture;
+        }
+    }
+}
+
 /// Runs a new node until it probes the victim, and returns the node and that `Ping`.
 fn first_ping(config: &Config) -> (Fixture, Packet<Id>) {
     let mut fixture = with_verified_peers(config);
@@ -161,7 +174,7 @@ fn icmp_errors_can_be_disabled() {
 /// Rule: PROBE-15
 #[test]
 fn unsolicited_ack_does_not_end_confirmation() {
-    let mut fixture = with_verified_peers(&config());
+    let mut fixture = probing_another_peer();
     let ack = fixture.exchange(VICTIM, Message::Ping { number: 7 });
     report_unreachable(&mut fixture, &ack[0]);
     for number in [0, u32::MAX] {
@@ -173,7 +186,7 @@ fn unsolicited_ack_does_not_end_confirmation() {
 /// Rule: PROBE-15
 #[test]
 fn icmp_error_for_any_datagram_starts_confirmation() {
-    let mut fixture = with_verified_peers(&config());
+    let mut fixture = probing_another_peer();
     let ack = fixture.exchange(VICTIM, Message::Ping { number: 7 });
     assert_eq!(ack[0].header.message, Message::Ack { number: 7 });
     report_unreachable(&mut fixture, &ack[0]);
