@@ -94,6 +94,8 @@ fn lower_incarnation_is_reminded() {
         .node
         .merge(NOW, [member(1, 7, Alive), member(2, 3, Alive)]);
     let reminders_for = |fixture: &mut Fixture, message, incarnation| {
+        // A merge gossips to random peers, which is no reminder.
+        fixture.drain_sent();
         let sent = packet(id(1), id(0), message).incarnation(incarnation);
         assert_eq!(fixture.deliver_packet(&sent), Ok(()));
         let sent = fixture.drain_sent();

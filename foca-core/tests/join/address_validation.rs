@@ -173,9 +173,12 @@ fn unverified_member_amplification_limit() {
                 sent(&mut node, NOW);
                 let spoofed = packet(id(9), id(0), message.clone());
                 let received_bytes = spoofed.bytes(wire).len();
+                // A refutation is no response. It is gossiped to random members, verified or not.
+                let refutes = matches!(message, Message::TurnUndead { .. });
                 let sent_bytes: usize = exchange(&mut node, NOW, &spoofed)
                     .iter()
                     .filter(|(to, _)| *to == addr(9))
+                    .filter(|(_, sent)| !(refutes && sent.header.message == Message::Gossip))
                     .map(|(_, sent)| sent.bytes(wire).len())
                     .sum();
                 assert!(
