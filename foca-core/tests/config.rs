@@ -50,11 +50,13 @@ fn every_period_can_change_at_run_time() {
         let sent = fixture.advance_acking(seconds(3));
         assert_eq!(receivers(&sent, is_ping).len(), 10);
         let (silent, _) = fixture.next_probe();
-        let start = fixture.now;
         fixture.advance(millis(300));
-        assert_eq!(fixture.state(silent), Some(State::Suspect));
-        let due = start + millis(1_000);
-        fixture.advance(due.duration_since(fixture.now));
+        for _ in 0..7 {
+            assert_eq!(fixture.state(silent), Some(State::Suspect));
+            // A node that receives nothing postpones its verdicts (SUS-7).
+            fixture.exchange(silent % 3 + 1, Message::Gossip);
+            fixture.advance(millis(100));
+        }
         assert_eq!(fixture.state(silent), Some(State::Down));
     }
 }

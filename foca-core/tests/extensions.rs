@@ -6,7 +6,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use foca_core::{Config, ConfigError, Extension, Instant, Member, Reject, State, Wire};
-use support::{Cluster, Id, Node, addr, at, id, member, millis, node, seconds, start_cluster};
+use support::{
+    Cluster, Id, Node, addr, at, id, member, millis, node, salted, seconds, start_cluster,
+};
 
 /// The offset of the payload, after the magic, version and cluster tag.
 const PAYLOAD: usize = 7;
@@ -261,17 +263,28 @@ fn mark_is_sent_under_constant_updates() {
     assert!(bare * 4 < pings.len(), "the others should carry updates");
 }
 
-/// Rule: EXT-7
+/// Rule: EXT-7, EXT-8
 #[test]
 fn join_reveals_support_immediately() {
-    let on = extended(&Config::lan());
-    let mut network = start_cluster(5, &on, 4, id);
-    network.run_for(seconds(60));
-    network.insert(addr(9), node(id(9), on, 9));
-    network.with(&addr(9), |node, now| node.announce(now, &addr(0)));
-    network.run_for(millis(20));
-    assert!(knows_support(&mut network, 9, 0) && knows_support(&mut network, 0, 9));
-    assert_eq!(network.now(), at(60) + millis(20));
+    // A joiner pings a new seed after its `Challenge`, and a known one only after its `Feed`.
+    for (knows_seed, round_trips) in [(false, 2), (true, 3)] {
+        let on = extended(&Config::lan());
+        let mut network = start_cluster(5, &on, 4, id);
+        network.run_for(seconds(60));
+        // No reordering, because the seed ignores the mark of a `Ping` that overtakes the `Announce`.
+        network.set_link(foca_sim_network::Link {
+            latency: millis(1)..=millis(1),
+            ..Default::default()
+        });
+
+        let mut joiner = node(id(9), on, 9);
+        joiner.restore(at(60), knows_seed.then(|| Member::alive(id(0))));
+        network.insert(addr(9), joiner);
+        network.with(&addr(9), |node, now| node.announce(now, &addr(0)));
+        network.run_for(millis(2 * round_trips));
+        assert!(knows_support(&mut network, 9, 0), "{knows_seed}");
+        assert!(knows_support(&mut network, 0, 9), "{knows_seed}");
+    }
 }
 
 /// A full member challenges each ping, so a ping for each of its lists would never end.
@@ -302,7 +315,7 @@ fn greet_reveals_support() {
     let on = extended(&Config::lan());
     let off = Config::lan();
     for (other, supported) in [(&on, true), (&off, false)] {
-        let mut network = Cluster::new(5);
+        let mut network = Cluster::new(salted(5));
         for (n, node) in (0..).zip(pair(&on, other)) {
             network.insert(addr(n), node);
         }

@@ -939,6 +939,10 @@ fn returned_member_is_next_peer() {
         .merge(initiator.fixture.now, [support::member(7, 0, State::Down)]);
     initiator.fixture.advance_acking(seconds(60));
     assert_eq!(initiator.fixture.state(7), Some(State::Down));
+    // Complete a round, so that no other is in progress or about to start.
+    let request = initiator.next_request();
+    assert_eq!(initiator.respond(&request, &[Entry::Equal]), None);
+
     // The member refutes first and then validates its address.
     let cookie = initiator
         .fixture
@@ -958,8 +962,6 @@ fn returned_member_is_next_peer() {
         nonce: 5,
         proof: cookie,
     };
-    // Let any round in progress time out.
-    initiator.fixture.advance_acking(seconds(5));
     let verified = packet(back, id(0), proof).incarnation(1);
     assert_eq!(initiator.fixture.deliver_packet(&verified), Ok(()));
     assert_eq!(initiator.fixture.state(7), Some(State::Alive));

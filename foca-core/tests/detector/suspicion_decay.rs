@@ -164,6 +164,8 @@ fn own_failed_probe_confirms_with_own_tag() {
     let config = config().with(|settings| {
         settings.probe_period = seconds(1);
         settings.probe_rtt = millis(400);
+        // Failed probes must not slow down the round that visits every peer.
+        settings.detector.local_health = None;
         // No suspicion may time out during this test.
         settings.suspicion = seconds(1_000).into();
     });

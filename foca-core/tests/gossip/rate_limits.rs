@@ -210,7 +210,10 @@ fn rate_limit_is_never_exceeded() {
             assert_within(&log, LIMIT.into(), u64::from(LIMIT) + bare_bytes);
             assert!(all_transmitted(&log));
             let stats = fixture.node.stats();
-            assert!(stats.gossip_postponed > before.gossip_postponed);
+            // Without bursts, the bucket can recover between any two gossip rounds.
+            if config.gossip_burst_bytes_per_second.is_some() {
+                assert!(stats.gossip_postponed > before.gossip_postponed);
+            }
             assert!(stats.news_withheld > before.news_withheld);
             assert_eq!(stats.probes_started - before.probes_started, 60);
             assert_eq!(stats.probes_failed, 0);
@@ -227,6 +230,8 @@ fn local_broadcasts_wait_for_the_rate_limit() {
             Fixture::with_broadcasts(&limited(&config, TIGHT), Policy::everything(), OTHERS)
                 .with_verified_peers();
         advance(&mut fixture, seconds(30));
+        // So tight a limit needs a full bucket, which a recent probe would have drawn from.
+        while !advance(&mut fixture, millis(200)).is_empty() {}
         let start = fixture.now;
         let mut log = Vec::new();
         for n in 0..COUNT {

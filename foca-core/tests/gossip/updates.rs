@@ -196,7 +196,8 @@ fn probe_messages_carry_updates() {
             .with(|settings| settings.transmissions = 100.into())
             .expect("valid config");
         let mut fixture = Fixture::new(&config, 4);
-        let update = Member::alive(id(7));
+        // The record of an active member would change if its probe failed.
+        let update = member(7, 0, State::Down);
         fixture.node.merge(fixture.now, [update]);
         let number = 1;
         let origin = id(1);

@@ -339,8 +339,8 @@ fn isolated_node_lifts_suppression() {
     assert_eq!(fixture.state(2), Some(State::Alive));
 }
 
-/// A member with 80% inbound loss for twenty minutes is suppressed by all peers, and readmitted
-/// after its link recovers.
+/// A member with 80% inbound loss for fifteen minutes is suppressed by all peers, and readmitted
+/// once its link has recovered and the suppression has ended.
 /// Rule: DAMP-2, DAMP-3, DAMP-5
 #[test]
 fn all_members_suppress_the_same_member() {
@@ -363,7 +363,9 @@ fn all_members_suppress_the_same_member() {
         |network: &support::Cluster, index| state(network, index, 5) == Some(State::Down);
     assert!(healthy().all(|index| is_down_at(&network, index)));
 
-    // A new member has not seen the earlier flapping.
+    // A new member has not seen the earlier flapping. The link recovers first, because loss would
+    // keep the two from meeting for a random time.
+    network.set_access(&addr(5), Access::default());
     network.insert(addr(20), node(id(20), config, 99));
     announce(&mut network, 20, 0);
     let has_suppressed = |network: &support::Cluster| {
@@ -377,7 +379,6 @@ fn all_members_suppress_the_same_member() {
             .all(|index| is_down_at(&network, index))
     );
 
-    network.set_access(&addr(5), Access::default());
     network.run_for(seconds(2_700));
     assert!(foca_sim_network::cluster::views_complete(&network));
     for index in healthy().chain([20]) {

@@ -384,7 +384,9 @@ fn isolated_node_keeps_tombstones() {
         run_quietly(&mut node, support::at(60));
         assert_eq!(node.member(&addr(1)), Some(&member(1, 0, Down)));
         node.merge(support::at(60), [member(2, 0, Alive)]);
-        run_quietly(&mut node, support::at(80));
+        // Overdue records last until the reconnection attempt that was already scheduled.
+        let next_attempt = support::at(60) + node.config().lonely_retry_max;
+        run_quietly(&mut node, next_attempt);
         assert_eq!(node.member(&addr(1)), None);
     }
 }
