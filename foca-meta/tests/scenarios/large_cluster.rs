@@ -153,8 +153,8 @@ fn start_joiner(network: &mut Network<Node>, hosts: &[Rc<RefCell<Host>>], genera
         let record = Member::alive(*host.foca.identity());
         real.borrow_mut().foca.restore(now, [record]);
     }
-    network.insert(addr(JOINER), Node::Joiner(Box::new(host)));
     network.set_link(Link::default());
+    network.insert(addr(JOINER), Node::Joiner(Box::new(host)));
     network.run_for(millis(15));
 }
 

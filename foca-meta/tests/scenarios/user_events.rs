@@ -308,6 +308,9 @@ fn only_events_out_of_order_count_as_late() {
         assert_eq!(send(&mut network, 1, b"timely"), Ok(()));
         network.run_for(millis(50));
     }
+    // The delayed event is late only if the others were delivered before it.
+    let has_all = |network: &Hosts| received(network, 0).len() == 3;
+    assert!(network.run_until_condition(network.now() + seconds(15), has_all));
     assert_eq!(stats(&network, 0).events_late, 0);
     network.heal();
     network.run_for(seconds(30));
