@@ -107,7 +107,7 @@ fn node_without_seeds_sends_nothing() {
 
 #[test]
 fn joined_nodes_stop_announcing_to_seeds() {
-    // Slow down probing, so that only seed retries are due during the test.
+    // Slow down probing, so that little but seed retries is due during the test.
     let slow = Config::simple().with(|settings| {
         settings.probe_period = Duration::from_secs(3_600);
         settings.probe_rtt = Duration::from_secs(1_800);
@@ -120,7 +120,7 @@ fn joined_nodes_stop_announcing_to_seeds() {
     }
     let exchange = |nodes: &mut [PlainNode; 2], now: Instant| {
         let mut dead_seed_attempts = 0;
-        for from in [1, 0] {
+        for from in [1, 0, 1] {
             for (to, datagram) in serve(&mut nodes[from], now) {
                 if to == addr(2) {
                     dead_seed_attempts += 1;
@@ -148,7 +148,13 @@ fn joined_nodes_stop_announcing_to_seeds() {
         now = now + Duration::from_secs(1);
         exchange(&mut nodes, now);
     }
-    let sent_before = nodes.each_ref().map(|node| node.stats().datagrams_sent);
+    // The first probe comes at a random time in its period, and costs each node one datagram.
+    let sent_without_probes = |nodes: &[PlainNode; 2]| {
+        let stats = nodes.each_ref().map(|node| node.stats());
+        let probes = stats[0].probes_started + stats[1].probes_started;
+        stats.map(|stats| stats.datagrams_sent - probes)
+    };
+    let sent_before = sent_without_probes(&nodes);
     let mut dead_seed_attempts = 0;
     for _ in 0..600 {
         now = now + Duration::from_secs(1);
@@ -158,7 +164,7 @@ fn joined_nodes_stop_announcing_to_seeds() {
         (10..=20).contains(&dead_seed_attempts),
         "{dead_seed_attempts} attempts in ten minutes"
     );
-    let sent_after = nodes.each_ref().map(|node| node.stats().datagrams_sent);
+    let sent_after = sent_without_probes(&nodes);
     assert_eq!(
         sent_after,
         [sent_before[0], sent_before[1] + dead_seed_attempts]

@@ -123,7 +123,18 @@ fn first_candidate_with_only_one_way_links_steps_down_once() {
     cluster.run(SECOND);
     cluster.net.cut_one_way(&[0], &[1, 2, 3]);
     cluster.net.cut_one_way(&[4], &[0]);
-    cluster.run(25 * SECOND);
+    cluster.run(15 * SECOND);
+
+    // The candidate needs a peer's refutation, which gossip brings over these links only by chance.
+    let first = cluster.members[0].handle.clone();
+    let has_refutation = |_| {
+        let mut peers = (1..5).filter_map(|n| first.member(Net::addr(n)));
+        peers.any(|peer| peer.incarnation > 0)
+    };
+    let members = &mut cluster.members.iter_mut().collect::<Vec<_>>();
+    cluster.net.run_until(members, 60 * SECOND, has_refutation);
+    cluster.run(10 * SECOND);
+
     let identity = cluster.members[0].handle.identity();
     cluster.keeps_leading(1, 30 * SECOND);
     assert_eq!(cluster.members[0].handle.identity(), identity);

@@ -31,11 +31,20 @@ fn transient_errors_are_only_counted() {
     let probes_before = first.handle.stats().probes_started;
     for (kind, counted) in TRANSIENT {
         first.events();
+        let handle = first.handle.clone();
+        let failed_sends = || handle.driver_stats().send_errors.total();
+        let before = failed_sends();
         net.socket(0, |socket| {
             socket.receive_errors.push_back(kind);
             socket.sends_fail = Some(kind);
         });
         net.run(&mut [&mut first, &mut second], Duration::from_millis(1_500));
+        // Earlier failures slow down the probes, so there may have been nothing to send yet.
+        net.run_until(
+            &mut [&mut first, &mut second],
+            Duration::from_secs(15),
+            |_| failed_sends() > before,
+        );
         net.socket(0, |socket| socket.sends_fail = None);
         net.run(&mut [&mut first, &mut second], Duration::from_millis(1_500));
         if counted.is_local() {
