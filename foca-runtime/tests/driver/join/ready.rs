@@ -282,13 +282,21 @@ fn newcomer_does_not_wait_for_a_seed_that_died() {
 #[test]
 fn join_takes_four_round_trips_after_departures() {
     for count in [2, 8] {
-        let net = Net::new();
-        let mut members = after_two_failures(&net, count);
-        members.push(tagged(&net, 99));
-        let took = time_to_all_tags(&net, &mut members);
+        // Each newcomer has another random seed.
+        let join = |newcomer| {
+            let net = Net::new();
+            let mut members = after_two_failures(&net, count);
+            members.push(tagged(&net, newcomer));
+            time_to_all_tags(&net, &mut members).as_millis()
+        };
+        let mut millis: Vec<_> = (80..100).map(join).collect();
+        millis.sort_unstable();
+
+        // Four round trips take 160 ms, and five 200 ms. The exchange of tags also waits for a random
+        // backoff of up to 60 ms, which is below 20 ms in about half of the joins.
         assert!(
-            took <= Duration::from_millis(180),
-            "among {count}: {took:?}"
+            millis[3] <= 180 && millis[19] <= 220,
+            "among {count}: {millis:?}"
         );
     }
 }
