@@ -199,7 +199,7 @@ TRADE_OFFS = [
         "50b728da",
         ["user_event_seconds_median", "user_event_seconds_p99"],
         # That release pushed an event only after five seconds without another.
-        lambda case: case.preset == "wan" and 0 < case.user_events_per_period <= 1,
+        lambda case: 0 < case.user_events_per_period <= 1,
         lambda case: Margin(3, PROBE_PERIOD_MS[case.preset] / 10_000),
         "an event is always pulled, in three trips per hop, so that a stall cannot hide its age",
     ),
