@@ -271,7 +271,7 @@ fn join_reveals_support_immediately() {
         let on = extended(&Config::lan());
         let mut network = start_cluster(5, &on, 4, id);
         network.run_for(seconds(60));
-        // No reordering, because the seed ignores the mark of a `Ping` that overtakes the `Announce`.
+        // No reordering: the seed ignores the mark of a `Ping` that overtakes the `Announce`.
         network.set_link(foca_sim_network::Link {
             latency: millis(1)..=millis(1),
             ..Default::default()

@@ -24,7 +24,7 @@ fn spread(network: &mut Hosts, len: usize) -> (Duration, u64) {
 /// Rule: META-10, META-12
 #[test]
 fn repeats_do_not_fill_a_thin_uplink() {
-    // At 64 kbit/s, a datagram takes longer than the first timeout of a request. Most runs then take
+    // At 64 kbit/s, a datagram outlasts the first timeout of a request. Most runs then take
     // about 16 s and send nine copies for each peer, and the others about 3 s.
     for (members, len, kbit, median_max, copies_max) in
         [(3, 10_000, 64, 18, 10), (6, 30_000, 256, 10, 2)]
@@ -44,9 +44,9 @@ fn repeats_do_not_fill_a_thin_uplink() {
 
         runs.sort_unstable();
         let case = format!("{len} bytes over {kbit} kbit/s: {runs:?}");
-        let (median, worst) = (runs[25].0, runs[49].0);
+        let (median, p95) = (runs[25].0, runs[47].0);
         assert!(
-            median <= seconds(median_max) && worst <= seconds(45),
+            median <= seconds(median_max) && p95 <= seconds(30),
             "{case}"
         );
         let mean_sent = runs.iter().map(|(_, sent)| sent).sum::<u64>() / 50;

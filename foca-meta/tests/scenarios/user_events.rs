@@ -304,13 +304,12 @@ fn only_events_out_of_order_count_as_late() {
     let mut network = cluster(3, 12);
     network.partition(|from, _| *from == addr(2));
     assert_eq!(send(&mut network, 2, b"delayed"), Ok(()));
-    for _ in 0..3 {
+    for count in 1..=3 {
         assert_eq!(send(&mut network, 1, b"timely"), Ok(()));
-        network.run_for(millis(50));
+        // Wait for each event, because the next could overtake it.
+        let has_arrived = |network: &Hosts| received(network, 0).len() == count;
+        assert!(network.run_until_condition(network.now() + seconds(15), has_arrived));
     }
-    // The delayed event is late only if the others were delivered before it.
-    let has_all = |network: &Hosts| received(network, 0).len() == 3;
-    assert!(network.run_until_condition(network.now() + seconds(15), has_all));
     assert_eq!(stats(&network, 0).events_late, 0);
     network.heal();
     network.run_for(seconds(30));

@@ -898,7 +898,8 @@ fn leader_stays_if_no_member_has_time_to_lead() {
 /// Rule: LEAD-12
 #[test]
 fn leader_stays_if_all_stall_together() {
-    let mut workers = Workers::start(3);
+    // The tolerance keeps peers from declaring the worker down in its first stall.
+    let mut workers = Workers::with_tolerance(3, SECOND);
     workers.stall_first();
     for _ in 0..3 {
         workers.net.run(&mut [], 4 * SECOND);

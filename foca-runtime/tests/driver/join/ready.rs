@@ -292,7 +292,7 @@ fn join_takes_four_round_trips_after_departures() {
         let mut millis: Vec<_> = (80..100).map(join).collect();
         millis.sort_unstable();
 
-        // Four round trips take 160 ms, and five 200 ms. The exchange of tags also waits for a random
+        // Four round trips take 160 ms, and five 200 ms. The exchange of tags waits for a random
         // backoff of up to 60 ms, which is below 20 ms in about half of the joins.
         assert!(
             millis[3] <= 180 && millis[19] <= 220,

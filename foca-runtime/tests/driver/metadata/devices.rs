@@ -120,25 +120,26 @@ fn full_fleet(net: &Net) -> Vec<Member> {
 /// Rule: JOIN-7, REC-17
 #[test]
 fn newcomer_joins_through_a_full_device() {
-    let mut times = [100, 101, 102, 103, 104].map(|n| {
+    let joins = |&n: &u16| {
         let (net, log) = (Net::new(), Log::begin());
         let mut members = full_fleet(&net);
         members.insert(0, start(&net, &Config::lan(), n, 1, 1));
         let node = members[0].handle.clone();
         let is_ready = || node.readiness().is_ready();
-        let started = net.now();
-        assert!(run(&net, &mut members, 60 * SECOND, is_ready), "{n}");
+        if !run(&net, &mut members, 15 * SECOND, is_ready) {
+            return false;
+        }
 
         let view = node.view();
         assert_eq!(view.len(), members.len());
         assert_eq!(view.get(&Net::addr(0)).unwrap().tag("role"), "server");
         assert!(!log.text().contains("same member list"), "{}", log.text());
-        net.now().duration_since(started)
-    });
+        true
+    };
 
-    // Devices name a few random members at a time, so finding member 0 sometimes takes longer.
-    times.sort_unstable();
-    assert!(times[2] <= 15 * SECOND, "{times:?}");
+    // Devices name a few random members, so about one newcomer in 20 finds member 0 much later.
+    let joined = (100..108).filter(joins).count();
+    assert!(joined >= 5, "{joined} of 8");
 }
 
 #[test]

@@ -34,10 +34,13 @@ fn assert_quiet(size: u16, duration: Duration, count: impl Fn(u128, usize) -> us
                 sent += 1;
             }
         }
-        net.run(&mut members, STEP);
-        for (events, received) in &mut listeners {
-            *received += std::iter::from_fn(|| now_or_never(events.next()).flatten()).count();
-        }
+        // Read continuously, because one step can bring more events than a subscription holds.
+        net.run_until(&mut members, STEP, |_| {
+            for (events, received) in &mut listeners {
+                *received += std::iter::from_fn(|| now_or_never(events.next()).flatten()).count();
+            }
+            false
+        });
     }
     for (member, (_, received)) in members.iter().zip(&listeners) {
         assert_eq!(*received, sent);

@@ -47,7 +47,7 @@ struct State {
     /// The senders and receivers between which all datagrams are lost.
     cuts: BTreeSet<(SocketAddr, SocketAddr)>,
     sent: u64,
-    /// A hash of all sent datagrams, with their arrival times and destinations. Decides random loss.
+    /// A hash of all sent datagrams, with their arrival times and destinations. Decides the loss.
     traffic: u64,
     in_flight: BTreeMap<(Instant, u64), (SocketAddr, Datagram)>,
     sockets: BTreeMap<SocketAddr, Socket>,

@@ -335,7 +335,7 @@ fn healthy_connections_are_dialled_again_at_most_twice_per_fault() {
         for faults in [&[first][..], &[first, Pause], &[first, Outage]] {
             seed += 1;
             let redials = redials_max(faults, seed);
-            // A second fault ends the exemption of a flapping member, whose fault then counts again.
+            // A second fault ends the exemption of a flapping member, which then counts again.
             let repeated = usize::from(matches!(faults, [Slow | Loss, _]));
             let limit = 2 * (faults.len() + repeated);
             assert!(redials <= limit, "{faults:?}, seed {seed}: {redials}");
