@@ -148,7 +148,7 @@ impl Member {
             batch_report: Report::default(),
             streams: Vec::new(),
             other_result: None,
-            serial: u64::from(seed) << 32,
+            serial: seed << 32,
             next_query: now,
             pending: BTreeMap::new(),
             batch: BTreeMap::new(),
