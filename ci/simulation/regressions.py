@@ -203,6 +203,15 @@ TRADE_OFFS = [
         lambda case: Margin(3, PROBE_PERIOD_MS[case.preset] / 10_000),
         "an event is always pulled, in three trips per hop, so that a stall cannot hide its age",
     ),
+    TradeOff(
+        "50b728da",
+        ["seconds_with_unready_agents"],
+        lambda case: (
+            case.event == "late-seed" and case.joins_through_device and case.members_max > 0
+        ),
+        lambda case: Margin(1, 6 * PROBE_PERIOD_MS[case.preset] / 1_000),
+        "a host finishes its slow join through a full device, instead of being ready alone",
+    ),
 ]
 
 # docs/PERFORMANCE.md states these under "Sizing", and examples/firmware/README.md the last.
@@ -218,6 +227,15 @@ LIMITS = [
     Limit(
         lambda case: case.event in STARTS and case.affected >= 8 and case.uplink_kbit == 64,
         "a mass start needs a faster uplink than 64 kbit/s",
+    ),
+    Limit(
+        lambda case: (
+            case.event in STARTS
+            and case.is_far
+            and case.downlink_kbit == 128
+            and case.affected * case.tag_bytes >= 160_000
+        ),
+        "a mass start with large tags is slow behind downlinks that are thin and far",
     ),
     # With a faster uplink, such a join must still converge.
     Limit(
