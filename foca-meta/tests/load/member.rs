@@ -48,7 +48,7 @@ impl Handler {
         match self {
             Self::Serial(time) | Self::Concurrent(time) => time,
             Self::SlowBatch(time) if name == BATCH_NAME => {
-                time * 4 / 5 + Random::new(serial).within(time * 2 / 5)
+                time * 4 / 5 + Random::new(salted(serial)).within(time * 2 / 5)
             }
             Self::SlowBatch(_) => Duration::ZERO,
         }
@@ -60,6 +60,7 @@ impl Handler {
 pub(crate) struct Report {
     pub(crate) answered: u64,
     pub(crate) failed: u64,
+    pub(crate) quickest: Option<Duration>,
     pub(crate) slowest: Duration,
     pub(crate) suspicions: u64,
     pub(crate) events_sent: u64,
@@ -73,7 +74,9 @@ impl Report {
         (serial, start): (u64, Instant),
         result: Outcome,
     ) {
-        self.slowest = self.slowest.max(now.duration_since(start));
+        let took = now.duration_since(start);
+        self.quickest = Some(self.quickest.unwrap_or(took).min(took));
+        self.slowest = self.slowest.max(took);
         match result {
             Ok(bytes) => {
                 assert_eq!(bytes[..8], serial.to_le_bytes(), "another query's response");

@@ -101,11 +101,11 @@ fn withheld_queries_leave_room_for_those_to_other_members() {
 fn refutation_under_overload_releases_one_window_in_order() {
     let mut rates = [1, 2, 3, 4, 5, 6, 7, 8].map(rate_after_refutation);
     rates.sort_unstable();
-    // A third of the runs stay below 200, but none below 32 responses in each response time.
+    // In a third of the runs, the queries travel in a single burst, which halves the rate.
     assert!(rates[0] >= 120 && rates[6] >= 200, "{rates:?}");
 }
 
-/// Checks that one window is released and no query fails. Returns the responses per second.
+/// Checks that one window is released, in order and without failures. Returns the response rate.
 fn rate_after_refutation(seed: u32) -> u64 {
     let mut world = World::new(Plan {
         seed,
@@ -125,6 +125,10 @@ fn rate_after_refutation(seed: u32) -> u64 {
     assert_eq!(queries.get(), 128);
     let period = world.run(10);
     assert_eq!(period.failed(), 0, "seed {seed}: {period:?}");
+
+    // The backlog of 12 s only grows, so a much quicker query has overtaken others.
+    let quickest = period.callers()[0].quickest;
+    assert!(quickest > Some(seconds(11)), "seed {seed}: {period:?}");
     period.rate()
 }
 
