@@ -133,6 +133,7 @@ fn first_candidate_with_only_one_way_links_steps_down_once() {
     };
     let members = &mut cluster.members.iter_mut().collect::<Vec<_>>();
     cluster.net.run_until(members, 60 * SECOND, has_refutation);
+    assert!(has_refutation(cluster.net.now()));
     cluster.run(10 * SECOND);
 
     let identity = cluster.members[0].handle.identity();

@@ -120,26 +120,34 @@ fn full_fleet(net: &Net) -> Vec<Member> {
 /// Rule: JOIN-7, REC-17
 #[test]
 fn newcomer_joins_through_a_full_device() {
-    let joins = |&n: &u16| {
+    let join = |n| {
         let (net, log) = (Net::new(), Log::begin());
         let mut members = full_fleet(&net);
-        members.insert(0, start(&net, &Config::lan(), n, 1, 1));
+        // Each run has another device as its seed, which names other members.
+        members.insert(0, start(&net, &Config::lan(), n, 1, n - 99));
         let node = members[0].handle.clone();
+        let started = net.now();
         let is_ready = || node.readiness().is_ready();
-        if !run(&net, &mut members, 15 * SECOND, is_ready) {
-            return false;
-        }
+        assert!(run(&net, &mut members, 70 * SECOND, is_ready), "{n}");
+        let took = net.now().duration_since(started);
 
-        let view = node.view();
-        assert_eq!(view.len(), members.len());
-        assert_eq!(view.get(&Net::addr(0)).unwrap().tag("role"), "server");
-        assert!(!log.text().contains("same member list"), "{}", log.text());
-        true
+        // After a minute, a newcomer stops waiting for the fleet and warns, but keeps looking.
+        let timed_out = log.text().contains("same member list");
+        assert!(!timed_out || took >= 60 * SECOND, "{}", log.text());
+        let size = members.len();
+        let knows_fleet = || {
+            let view = node.view();
+            view.len() == size && view.get(&Net::addr(0)).unwrap().tag("role") == "server"
+        };
+        assert!(timed_out || knows_fleet(), "{n}: ready after {took:?}");
+        assert!(run(&net, &mut members, 600 * SECOND, knows_fleet), "{n}");
+        took
     };
 
     // Devices name a few random members, so about one newcomer in 20 finds member 0 much later.
-    let joined = (100..108).filter(joins).count();
-    assert!(joined >= 5, "{joined} of 8");
+    let mut times: Vec<_> = (100..108).map(join).collect();
+    times.sort_unstable();
+    assert!(times[4] <= 15 * SECOND, "{times:?}");
 }
 
 #[test]
