@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::UNIX_EPOCH;
 
+use foca_core_support::random::SplitMix64;
 use foca_core_support::salted;
 use foca_runtime::crypto::{CheckedEnvelope, KeyId, Plaintext};
 use foca_runtime::error::{ConfigError, KeysError, SecretError, StartError};
@@ -202,19 +203,6 @@ fn every_datagram_has_a_fresh_nonce() {
     assert_ne!(first, nonce(&mut started(configured(1).secret(ONE))));
 }
 
-/// A deterministic pseudo-random generator.
-struct Lcg(u64);
-
-impl Lcg {
-    fn next(&mut self) -> u64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        self.0 >> 33
-    }
-}
-
 #[test]
 fn hostile_datagrams_change_only_counters() {
     const RANDOM: u64 = 200_000;
@@ -227,10 +215,10 @@ fn hostile_datagrams_change_only_counters() {
     let known: Vec<_> = node.all_members().copied().collect();
     let before = node.stats();
 
-    let mut numbers = Lcg(7);
+    let mut numbers = SplitMix64::new(7);
     for round in 0..RANDOM {
-        let mut datagram = vec![0; numbers.next() as usize % 1_300];
-        datagram.fill_with(|| numbers.next() as u8);
+        let mut datagram = vec![0; numbers.below(1_300)];
+        datagram.fill_with(|| numbers.next_u64() as u8);
         // Give most datagrams a plausible header.
         if round % 4 > 0 && datagram.len() > 3 {
             datagram[..3].copy_from_slice(&[0xF0, 0xCA, (round % 4) as u8]);
@@ -240,8 +228,8 @@ fn hostile_datagrams_change_only_counters() {
     let valid = announce(configured(1).secret(ONE));
     for _ in 0..CHANGED {
         let mut datagram = valid.clone();
-        let position = numbers.next() as usize % datagram.len();
-        datagram[position] ^= 1 << (numbers.next() % 8);
+        let position = numbers.below(datagram.len());
+        datagram[position] ^= 1 << numbers.below(8);
         assert!(node.handle_datagram(NOW, &datagram).is_err());
     }
     let mut after = node.stats();

@@ -11,6 +11,7 @@ use foca_core::{Config, Event, Instant, Member, Message, State, Wire};
 use foca_sim_network::cluster::views_complete;
 use foca_sim_network::{Link, Network};
 use support::anti_entropy::{Entry, alive, record_bytes};
+use support::random::SplitMix64;
 use support::view::View;
 use support::wire::{Packet, packet};
 use support::{
@@ -49,18 +50,6 @@ fn anti_entropy_bytes(capture: &Capture) -> usize {
         .sum()
 }
 
-struct SplitMix64(u64);
-
-impl SplitMix64 {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (mixed ^ (mixed >> 31)) % bound
-    }
-}
-
 /// Generates random records for addresses from 100 up. Few are active, because the test has to ack
 /// their probes.
 fn random_records(random: &mut SplitMix64, count: u64) -> Vec<Member<Id>> {
@@ -73,7 +62,7 @@ fn random_records(random: &mut SplitMix64, count: u64) -> Vec<Member<Id>> {
         Member {
             id: id_gen(100 + n as u16, random.below(3) as u16),
             incarnation: random.below(3) as u32,
-            state: states[random.below(3) as usize],
+            state: states[random.below(3)],
         }
     };
     let all: Vec<_> = (0..count).map(one).collect();
@@ -194,7 +183,7 @@ fn random_views_converge() {
         } else {
             bad.clone()
         };
-        let mut random = SplitMix64(seed);
+        let mut random = SplitMix64::new(seed);
         let count = [3, 40, 200, 600][seed as usize / 2 % 4];
         let sets = [
             random_records(&mut random, count),

@@ -5,27 +5,11 @@ use crate::support;
 use foca_core::{Config, Instant, Member, Message, State, Wire};
 use support::anti_entropy::{Entry, FULL_RANGE, alive, body_bytes, tombstone};
 use support::counting::{Heap, measure};
+use support::random::SplitMix64;
 use support::wire::{packet, sealed};
 use support::{
     Id, Node, addr, both_wires, id, id_gen, millis, node, on_both_wires, seconds, transmits,
 };
-
-/// A local PRNG, so that the inputs are the same on every machine.
-struct SplitMix64(u64);
-
-impl SplitMix64 {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound as u64) as usize
-    }
-}
 
 fn victim(config: &Config) -> Node {
     let mut node = node(id(0), config.clone(), 3);
@@ -56,7 +40,7 @@ fn corrupted(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
         .payload(wire);
     for _ in 0..changes {
         let at = random.below(payload.len());
-        payload[at] = random.next() as u8;
+        payload[at] = random.next_u64() as u8;
     }
     in_wire(wire, &payload)
 }
@@ -90,7 +74,7 @@ fn corrupted_anti_entropy(random: &mut SplitMix64, changes: usize) -> Vec<u8> {
     let mut payload = packet.payload(Wire::Native);
     for _ in 0..changes {
         let at = random.below(payload.len());
-        payload[at] = random.next() as u8;
+        payload[at] = random.next_u64() as u8;
     }
     sealed(&payload)
 }
@@ -100,11 +84,11 @@ fn corrupted_anti_entropy(random: &mut SplitMix64, changes: usize) -> Vec<u8> {
 fn rejected_datagram_allocates_nothing() {
     for config in both_wires() {
         let mut node = victim(&config);
-        let mut random = SplitMix64(1);
+        let mut random = SplitMix64::new(1);
         let mut junk: Vec<Vec<u8>> = (0..2_000)
             .map(|round| {
                 let mut bytes = vec![0; random.below(1_300)];
-                bytes.fill_with(|| random.next() as u8);
+                bytes.fill_with(|| random.next_u64() as u8);
                 // Some inputs pass the envelope check, and some the header check too.
                 match round % 4 {
                     0 => bytes,
@@ -146,7 +130,7 @@ fn rejected_datagram_allocates_nothing() {
 #[test]
 fn datagram_allocation_is_bounded() {
     for config in both_wires() {
-        let mut random = SplitMix64(2);
+        let mut random = SplitMix64::new(2);
         for changes in [0, 1, 4, 16] {
             for _ in 0..500 {
                 let datagram = corrupted(&mut random, config.wire, changes);
@@ -175,7 +159,7 @@ fn member_flood_has_bounded_memory() {
             })
             .expect("valid config");
         let mut node = victim(&config);
-        let mut random = SplitMix64(3);
+        let mut random = SplitMix64::new(3);
         let mut now = Instant::ZERO;
         let mut flood = |node: &mut Node, datagrams: usize| {
             for round in 0..datagrams {
@@ -209,7 +193,7 @@ fn member_flood_has_bounded_memory() {
 #[test]
 fn anti_entropy_allocation_is_bounded() {
     let config = Config::lan();
-    let mut random = SplitMix64(4);
+    let mut random = SplitMix64::new(4);
     let mut out = vec![0; 1_400];
     for changes in [0, 1, 4, 16] {
         for _ in 0..500 {

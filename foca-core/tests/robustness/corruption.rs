@@ -9,6 +9,7 @@ use foca_core::{Config, MAGIC, Reject, State, Status, VERSION};
 use foca_sim_network::Link;
 use foca_sim_network::cluster::views_complete;
 use support::counting::measure;
+use support::random::SplitMix64;
 use support::{Cluster, addr, events, form_cluster, id, millis, node, seconds};
 
 const MEMBERS: u16 = 5;
@@ -20,22 +21,6 @@ const PREFIX_BYTES: usize = 7;
 const SUFFIX_BYTES: usize = 4;
 /// The envelope version of encrypted datagrams.
 const SEALED_VERSION: u8 = 2;
-
-struct SplitMix64(u64);
-
-impl SplitMix64 {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound as u64) as usize
-    }
-}
 
 /// Captures the traffic of five nodes on a lossy network, rich in suspicions, failures and
 /// refutations.
@@ -77,7 +62,7 @@ fn corrupt(random: &mut SplitMix64, datagram: &[u8]) -> Vec<u8> {
     while corrupted == datagram {
         for _ in 0..=random.below(4) {
             let at = random.below(corrupted.len());
-            corrupted[at] = random.next() as u8;
+            corrupted[at] = random.next_u64() as u8;
         }
     }
     corrupted
@@ -86,7 +71,7 @@ fn corrupt(random: &mut SplitMix64, datagram: &[u8]) -> Vec<u8> {
 /// Returns random bytes of random length, sometimes with a valid envelope prefix.
 fn noise(random: &mut SplitMix64) -> Vec<u8> {
     let mut bytes = vec![0; random.below(1_400)];
-    bytes.fill_with(|| random.next() as u8);
+    bytes.fill_with(|| random.next_u64() as u8);
     let prefix = [MAGIC[0], MAGIC[1], VERSION, 0, 0, 0, 0];
     let prefix_len = [0, 0, 2, 3, 7][random.below(5)].min(bytes.len());
     bytes[..prefix_len].copy_from_slice(&prefix[..prefix_len]);
@@ -127,7 +112,7 @@ fn stats_sum(network: &Cluster, counter: impl Fn(&foca_core::Stats) -> u64) -> u
 fn corrupted_datagrams_change_nothing() {
     let config = Config::lan();
     let genuine = genuine(&config);
-    let mut random = SplitMix64(0xDA_4A_6E);
+    let mut random = SplitMix64::new(0xDA_4A_6E);
     let mut network = form_cluster(MEMBERS, &config, 2, id);
     let mut expected = [0_u64; Reject::all().len()];
     let sent_before = network.stats().datagrams_sent;

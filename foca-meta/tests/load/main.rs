@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use foca_base::random::Random;
 use foca_core_support::counting::{Counting, measure};
-use foca_core_support::{addr, millis, seconds, seed_count};
+use foca_core_support::{addr, millis, salted, seconds, seed_count};
 use foca_meta::{PING_QUERY, QueryError};
 use foca_sim_network::Link;
 
@@ -317,7 +317,7 @@ fn inject_fault(world: &mut World, random: &mut Random) -> bool {
 #[ignore = "long simulation, which the gate runs"]
 fn overload_is_contained_during_random_faults() {
     for seed in seeds() {
-        let mut random = Random::new(seed.into());
+        let mut random = Random::new(salted(seed.into()));
         let mut world = World::new(random_plan(seed, &mut random));
         println!("{:?}", world.plan);
         let callers = world.plan.callers.len() as isize;

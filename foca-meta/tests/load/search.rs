@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use foca_base::random::Random;
-use foca_core_support::{addr, millis, seconds};
+use foca_core_support::{addr, millis, salted, seconds};
 use foca_meta::QUERIES_PER_MEMBER_MAX;
 
 use crate::RATE_LIMIT;
@@ -118,6 +118,7 @@ fn draw_caller(random: &mut Random, variant: Variant, callers: u32) -> Caller {
 impl Workload {
     /// Draws until no light stream has an excuse to fail.
     fn draw(seed: u32, variant: Variant) -> Self {
+        // The tests' limits describe these workloads, so a salt changes only how they run.
         let random = &mut Random::new(seed.into());
         let round_trip_millis = pick(random, &[1, 1, 30, 70, 150]);
         let loss_percent = pick(random, &[0, 0, 0, 1, 5]);
@@ -201,7 +202,7 @@ impl Workload {
         };
         let mut world = World::new(plan.with_link(self.round_trip_millis, self.loss_percent));
         let start = world.network.now() + self.warm_up();
-        let mut random = Random::new(self.seed.into());
+        let mut random = Random::new(salted(self.seed.into()));
         for (n, caller) in (FIRST_CALLER..).zip(&self.callers) {
             world.with(n, |member, now| {
                 let kinds = [&caller.light].into_iter().chain(&caller.heavy).cloned();

@@ -2,7 +2,7 @@
 
 use foca_base::random::Random;
 use foca_core_support::counting::measure;
-use foca_core_support::{millis, seconds};
+use foca_core_support::{millis, salted, seconds};
 
 use crate::member::Handler::{Concurrent, Serial, SlowBatch};
 use crate::member::Load::{Bursts, Rate, Tasks};
@@ -86,7 +86,8 @@ fn distant_slow_peer_is_kept_busy() {
             complete(&mut World::new(plan), 20).rate()
         });
         rates.sort_unstable();
-        // A rare run gets only 32 responses in each response time, which is 128 a second.
+        // In one run in 20, all queries travel in a single burst, of which the peer accepts 32.
+        // Their responses release the next burst 250 ms later, so the rate stays at 128 a second.
         assert!(
             rates[0] >= 120 && rates[2] >= 200,
             "{loss_percent} % loss: {rates:?}"
@@ -160,7 +161,7 @@ fn first_of(kinds: &[Kind], round_trip_millis: u64) -> Report {
     let mut world = World::new(plan.with_link(round_trip_millis, 0));
     world.with(FIRST_CALLER, |member, now| {
         let measured = now + seconds(5)..now + seconds(25);
-        let stream = |kind| Stream::new(kind, measured.clone(), 1, now);
+        let stream = |kind| Stream::new(kind, measured.clone(), salted(1), now);
         member.streams = kinds.iter().cloned().map(stream).collect();
     });
     world.run(36).assert_contained();
@@ -405,7 +406,7 @@ fn rate_recovers_after_the_peer_has_refused_everything() {
 #[ignore = "long simulation, which the gate runs"]
 fn no_query_fails_while_its_peer_has_the_capacity() {
     for seed in crate::seeds() {
-        let mut random = Random::new(seed.into());
+        let mut random = Random::new(salted(seed.into()));
         let (handler_millis, round_trip) = (20 + random.below(400), random.below(2) * 150);
         // Less than a responder handles in a second for one caller.
         let capacity = 32_000 / (handler_millis + round_trip);

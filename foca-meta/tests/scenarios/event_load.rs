@@ -412,7 +412,7 @@ fn events_of_members_that_restarted_apart_reach_an_old_cluster() {
 #[test]
 #[ignore = "long simulation, which the gate runs"]
 fn history_costs_no_event_at_any_size_or_clock() {
-    let mut random = Random::new(1);
+    let mut random = Random::new(salted(1));
     for seed in 0..15 {
         let size = [3, 5, 20][seed as usize % 3];
         let clock = [0, 5 << 20, 1 << 28, 1 << 30, 3 << 30][seed as usize % 5];
@@ -694,7 +694,7 @@ fn leave_reports_the_events_that_it_could_not_send() {
 #[ignore = "long simulation, which the gate runs"]
 fn bursts_reach_every_member_during_random_faults() {
     for seed in 0..u64::from(foca_core_support::seed_count(4)) {
-        let mut random = Random::new(seed);
+        let mut random = Random::new(salted(seed));
         let mut pick = |count| random.below(count) as usize;
         let size = [4, 10, 25, 50][pick(4)];
         let senders = (size - 1) / [1, 1, 3][pick(3)];

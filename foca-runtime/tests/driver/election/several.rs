@@ -4,10 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use foca_core_support::random::SplitMix64;
 use foca_runtime::testing::Heard;
 use foca_runtime::{Config, Election, MemberView, NodeId, PostcardCodec};
-use proptest::prelude::RngExt as _;
-use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use crate::support::log::Log;
 use crate::support::sim::{Member, Net};
@@ -507,7 +506,7 @@ fn one_way_links_do_not_unseat_the_leader_of_another_election() {
 #[test]
 fn tokens_increase_under_random_drains_and_step_downs() {
     for seed in 0..3 {
-        let mut rng = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
+        let mut rng = SplitMix64::new(seed);
         let mut cluster = Cluster::start(&["ab"; 3], &[('a', 1), ('b', 1)], Duration::ZERO);
         let mut terms: BTreeMap<char, Vec<(u64, usize)>> = BTreeMap::new();
         for _ in 0..200 {
@@ -515,9 +514,9 @@ fn tokens_increase_under_random_drains_and_step_downs() {
                 let term = election.leadership().map(|term| (term.token, *n));
                 terms.entry(*name).or_default().extend(term);
             }
-            let (_, n, election) = &cluster.elections[rng.random_range(0..6)];
+            let (_, n, election) = &cluster.elections[rng.below(6)];
             let node = &cluster.members[*n].handle;
-            match rng.random_range(0..10) {
+            match rng.below(10) {
                 index @ 0..4 => node.set_tag("in", ["", "a", "b", "ab"][index]).unwrap(),
                 4 => election.step_down(),
                 _ => {}

@@ -14,14 +14,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use foca_core_support::random::SplitMix64;
 use foca_core_support::salted;
 use foca_runtime::io::{Clock, Instant, TimeSource, TransportIo};
 use foca_runtime::tcp::{Limits, Network, Stream, Tcp};
 use foca_runtime::testing::Heard;
 use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
 use foca_runtime::{Config, Driver, Event, NodeConfig, NodeId, PostcardCodec, start};
-use proptest::prelude::RngExt as _;
-use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use crate::support::sim::{MemberEvent, MemberHandle, Net};
 
@@ -219,13 +218,13 @@ impl Cluster {
     }
 
     /// Applies one step's worth of `fault` to member `n`.
-    fn inject(&mut self, fault: Fault, n: u16, rng: &mut TestRng) {
+    fn inject(&mut self, fault: Fault, n: u16, rng: &mut SplitMix64) {
         match fault {
             Fault::Pause => self.paused.push(n),
-            Fault::Slow if rng.random_ratio(19, 20) => self.paused.push(n),
+            Fault::Slow if rng.below(20) > 0 => self.paused.push(n),
             Fault::Outage => self.lose_flows_of(n),
-            Fault::Loss if rng.random_ratio(1, 40) => self.lose_flows_of(n),
-            Fault::Resets if rng.random_ratio(1, 4) => {
+            Fault::Loss if rng.below(40) == 0 => self.lose_flows_of(n),
+            Fault::Resets if rng.below(4) == 0 => {
                 self.set_flows(FlowState::Reset, |flow| flow.involves(n));
             }
             Fault::Slow | Fault::Loss | Fault::Resets => {}
@@ -300,12 +299,12 @@ fn healthy_connections_are_kept() {
 
 /// Gives each of the last members one of the `faults` for 40 s. Returns how often the most affected
 /// connection between the others was dialled again.
-fn redials_max(faults: &[Fault], seed: u8) -> usize {
-    let rng = &mut TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
-    let healthy = rng.random_range(3..8);
+fn redials_max(faults: &[Fault], seed: u64) -> usize {
+    let rng = &mut SplitMix64::new(seed);
+    let healthy = 3 + rng.below(5) as u16;
     let size = healthy + faults.len() as u16;
     let config = Config::lan().with(|settings| settings.pause_tolerance = 120 * SECOND);
-    let mut cluster = Cluster::with_config(size, seed.into(), &config.expect("valid"));
+    let mut cluster = Cluster::with_config(size, seed, &config.expect("valid"));
     cluster.run(SECOND * size.into());
     let before = cluster.dials();
     for _ in 0..800 {
@@ -327,7 +326,7 @@ fn redials_max(faults: &[Fault], seed: u8) -> usize {
 }
 
 #[test]
-fn healthy_connections_are_dialled_again_at_most_twice_per_fault() {
+fn faults_cost_healthy_connections_few_dials() {
     use Fault::{Loss, Outage, Pause, Resets, Slow};
 
     let mut seed = 0;
