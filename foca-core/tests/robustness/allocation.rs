@@ -24,8 +24,16 @@ fn in_wire(wire: Wire, payload: &[u8]) -> Vec<u8> {
     }
 }
 
+/// Returns one of the victim's three peers. Corrupted datagrams can raise a peer's generation, and
+/// the victim then ignores the earlier one.
+fn sender(random: &mut SplitMix64, victim: &Node) -> Id {
+    let peer = victim.member(&addr(1 + random.below(3) as u16));
+    peer.expect("a member").id
+}
+
 /// Returns a `Gossip` from a known member with random updates and `changes` corrupted bytes.
-fn corrupted(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
+fn corrupted(random: &mut SplitMix64, victim: &Node, changes: usize) -> Vec<u8> {
+    let wire = victim.config().wire;
     let states = [State::Alive, State::Suspect, State::Down, State::Left];
     let updates: Vec<_> = (0..random.below(40))
         .map(|_| Member {
@@ -34,8 +42,8 @@ fn corrupted(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
             state: states[random.below(4)],
         })
         .collect();
-    let from = id(1 + random.below(3) as u16);
-    let mut payload = packet(from, id(0), Message::Gossip)
+    let from = sender(random, victim);
+    let mut payload = packet(from, *victim.identity(), Message::Gossip)
         .members(updates)
         .payload(wire);
     for _ in 0..changes {
@@ -46,7 +54,7 @@ fn corrupted(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
 }
 
 /// Returns a nearly full anti-entropy message from a known member with `changes` corrupted bytes.
-fn corrupted_anti_entropy(random: &mut SplitMix64, changes: usize) -> Vec<u8> {
+fn corrupted_anti_entropy(random: &mut SplitMix64, victim: &Node, changes: usize) -> Vec<u8> {
     let echo = 1;
     let nonce = 2;
     let is_request = random.below(2) == 0;
@@ -55,7 +63,7 @@ fn corrupted_anti_entropy(random: &mut SplitMix64, changes: usize) -> Vec<u8> {
     } else {
         Message::Differences { echo, nonce }
     };
-    let mut packet = packet(id(1 + random.below(3) as u16), id(0), message);
+    let mut packet = packet(sender(random, victim), *victim.identity(), message);
     let mut records = || {
         let one = |_| match random.below(3) {
             0 => tombstone(id(10 + random.below(10_000) as u16), 1, State::Down, 900),
@@ -93,14 +101,14 @@ fn rejected_datagram_allocates_nothing() {
                 match round % 4 {
                     0 => bytes,
                     3 if config.wire == Wire::Native => {
-                        let mut truncated = corrupted_anti_entropy(&mut random, 3);
+                        let mut truncated = corrupted_anti_entropy(&mut random, &node, 3);
                         let len = random.below(truncated.len());
                         truncated.truncate(len.max(7));
                         sealed(&truncated[7..])
                     }
                     1 => in_wire(config.wire, &bytes),
                     _ => {
-                        let mut truncated = corrupted(&mut random, config.wire, 3);
+                        let mut truncated = corrupted(&mut random, &node, 3);
                         let len = random.below(truncated.len());
                         truncated.truncate(len);
                         truncated
@@ -133,8 +141,8 @@ fn datagram_allocation_is_bounded() {
         let mut random = SplitMix64::new(2);
         for changes in [0, 1, 4, 16] {
             for _ in 0..500 {
-                let datagram = corrupted(&mut random, config.wire, changes);
                 let mut node = victim(&config);
+                let datagram = corrupted(&mut random, &node, changes);
                 let (_, heap) = measure(|| node.handle_datagram(Instant::ZERO, &datagram));
                 // A member takes 12 bytes on the wire and about 200 across the table, index, queue
                 // and events, each of which may double when it grows.
@@ -166,9 +174,9 @@ fn member_flood_has_bounded_memory() {
                 let changes = round % 3;
                 let is_anti_entropy = config.wire == Wire::Native && round % 4 == 0;
                 let datagram = if is_anti_entropy {
-                    corrupted_anti_entropy(&mut random, changes)
+                    corrupted_anti_entropy(&mut random, node, changes)
                 } else {
-                    corrupted(&mut random, config.wire, changes)
+                    corrupted(&mut random, node, changes)
                 };
                 now = now + millis(1);
                 let _ = node.handle_datagram(now, &datagram);
@@ -181,9 +189,10 @@ fn member_flood_has_bounded_memory() {
         let ((), filling) = measure(|| flood(&mut node, 4_000));
         assert_eq!(node.all_members().count(), 500);
         assert!(filling.kept_bytes < 300_000, "{filling:?}");
+        let refused = node.stats().members_refused;
         let ((), full) = measure(|| flood(&mut node, 8_000));
         assert!(full.kept_bytes.abs() < 20_000, "{full:?}");
-        assert!(node.stats().members_refused > 10_000);
+        assert!(node.stats().members_refused > refused + 10_000);
         assert_eq!(node.member(&addr(0)), None);
     }
 }
@@ -197,9 +206,9 @@ fn anti_entropy_allocation_is_bounded() {
     let mut out = vec![0; 1_400];
     for changes in [0, 1, 4, 16] {
         for _ in 0..500 {
-            let datagram = corrupted_anti_entropy(&mut random, changes);
-            assert!(datagram.len() <= config.datagram_bytes_max);
             let mut node = victim(&config);
+            let datagram = corrupted_anti_entropy(&mut random, &node, changes);
+            assert!(datagram.len() <= config.datagram_bytes_max);
             let (_, heap) = measure(|| {
                 let _ = node.handle_datagram(Instant::ZERO, &datagram);
                 while node.poll_transmit(Instant::ZERO, &mut out).is_some() {}
