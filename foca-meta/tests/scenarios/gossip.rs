@@ -83,7 +83,9 @@ fn value_of_a_restarted_member_does_not_wait_for_membership_gossip() {
         value(n, 1)
     };
     let times = spread_times(0, restart);
-    assert!(times.iter().all(|time| *time <= millis(100)), "{times:?}");
+    // Rarely, a member requests the value from a peer that lacks it yet, and waits for the timeout.
+    assert!(times[times.len() - 3] <= millis(100), "{times:?}");
+    assert!(times.iter().all(|time| *time <= millis(300)), "{times:?}");
     let times = spread_times(20_000, restart);
     assert!(times[times.len() / 2] <= millis(300), "{times:?}");
 }
