@@ -1,5 +1,6 @@
 //! Entry point: argument parsing, subcommand dispatch and error reporting.
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
@@ -21,6 +22,8 @@ use crate::keyring::source::new_secret;
 use crate::logging::{
     self, is_journal, log_if_asked, log_through_queue, log_warnings, print_error,
 };
+#[cfg(unix)]
+use crate::process::subreaper;
 use crate::util::tasks::Tasks;
 use crate::{Failure, demo};
 
@@ -30,11 +33,7 @@ const USAGE_ERROR: u8 = 2;
 /// Runs `foca-agent` with the arguments of the current process, and returns its exit code.
 #[must_use]
 pub fn program() -> ExitCode {
-    let arguments = match Arguments::parse_with_config(std::env::args_os().collect()) {
-        Ok(arguments) => arguments,
-        Err(error) => return report_usage(&error),
-    };
-    let code = match execute(arguments.action) {
+    let code = match parse_and_execute(std::env::args_os().collect()) {
         Ok(code) => code,
         Err(Failure::Unread) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -44,6 +43,21 @@ pub fn program() -> ExitCode {
     };
     logging::flush();
     code
+}
+
+fn parse_and_execute(line: Vec<OsString>) -> Result<ExitCode, Failure> {
+    // This is no subcommand, because even a hidden one would appear in shell completions.
+    #[cfg(unix)]
+    if line.len() > 2 && line[1] == subreaper::ARGUMENT {
+        let failure = |error| Failure::Running(format!("cannot track the service: {error}"));
+        run_process(async { subreaper::run(&line[2..]).await.map_err(failure) })?;
+        return Ok(ExitCode::SUCCESS);
+    }
+
+    match Arguments::parse_with_config(line) {
+        Ok(arguments) => execute(arguments.action),
+        Err(error) => Ok(report_usage(&error)),
+    }
 }
 
 fn report_usage(error: &clap::Error) -> ExitCode {

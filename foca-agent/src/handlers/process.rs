@@ -21,6 +21,9 @@ use tracing::warn;
 use crate::process::group::Group;
 use crate::process::launch::exit_code;
 
+/// Time that a timed-out command gets to exit after SIGTERM, before it is sent SIGKILL.
+const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
+
 /// How long to keep reading output after the command exits. A background job may hold the pipes
 /// open indefinitely.
 const OUTPUT_GRACE_PERIOD: Duration = Duration::from_millis(100);
@@ -113,7 +116,8 @@ async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io:
         let exit = wait.await;
 
         if exit.is_err() {
-            group.terminate().await;
+            group.stop_within(KILL_GRACE_PERIOD).await;
+            let _ = group.leader.wait().await;
         }
         if !is_closed {
             is_closed = timeout(OUTPUT_GRACE_PERIOD, streams).await.is_ok();

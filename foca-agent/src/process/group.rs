@@ -8,15 +8,35 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::process::Child;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::process::reaper::awaited;
 
-/// Time that a timed-out command gets to exit after SIGTERM, before it is sent SIGKILL.
-const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
-
 /// How often to check whether a terminated process group has exited.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Processes that are stopped together.
+pub(crate) trait Stop {
+    /// Sends SIGTERM. A search for the processes must end once `is_overdue`.
+    fn terminate(&mut self, is_overdue: impl Fn() -> bool);
+
+    fn kill(&mut self);
+
+    fn is_running(&mut self) -> bool;
+
+    /// Sends SIGTERM, and SIGKILL once `is_overdue`. Returns whether all exited before that.
+    async fn stop(&mut self, is_overdue: impl Fn() -> bool) -> bool {
+        self.terminate(&is_overdue);
+        while self.is_running() {
+            if is_overdue() {
+                self.kill();
+                return false;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        true
+    }
+}
 
 /// The process group of a command. Dropping this value while the command's own process still runs
 /// sends SIGTERM to the whole group.
@@ -36,24 +56,25 @@ impl Group {
         Ok(Self { leader, id })
     }
 
-    /// Sends `signal` to the process group, and returns whether the group exists. With `None`, only
-    /// checks for its existence.
-    pub(crate) fn signal(&self, signal: Option<Signal>) -> bool {
-        killpg(self.id, signal).is_ok()
+    /// Stops the group, and returns whether it exited within `grace`.
+    pub(crate) async fn stop_within(&mut self, grace: Duration) -> bool {
+        let start = Instant::now();
+        self.stop(|| start.elapsed() >= grace).await
+    }
+}
+
+impl Stop for Group {
+    fn terminate(&mut self, _: impl Fn() -> bool) {
+        let _ = killpg(self.id, Signal::SIGTERM);
     }
 
-    pub(crate) async fn terminate(&mut self) {
-        self.signal(Some(Signal::SIGTERM));
-        let exit = async {
-            let _ = self.leader.wait().await;
-            while self.signal(None) {
-                sleep(POLL_INTERVAL).await;
-            }
-        };
-        if timeout(KILL_GRACE_PERIOD, exit).await.is_err() {
-            self.signal(Some(Signal::SIGKILL));
-            let _ = self.leader.wait().await;
-        }
+    fn kill(&mut self) {
+        let _ = killpg(self.id, Signal::SIGKILL);
+    }
+
+    /// Ignores the leftovers of other users, because waiting would not make them stop.
+    fn is_running(&mut self) -> bool {
+        matches!(self.leader.try_wait(), Ok(None)) || killpg(self.id, None).is_ok()
     }
 }
 
@@ -62,7 +83,7 @@ impl Drop for Group {
         awaited().remove(&self.id);
         // Background jobs of a command that has exited keep running.
         if self.leader.id().is_some() {
-            self.signal(Some(Signal::SIGTERM));
+            let _ = killpg(self.id, Signal::SIGTERM);
         }
     }
 }

@@ -6,12 +6,14 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::{Command, ExitStatus};
+use std::process::{Command, ExitStatus, Stdio};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 
 use crate::logging::print_error;
+use crate::process::group::Group;
+use crate::util::reserved_names::SECRET_VARIABLE;
 
 /// Starts a program with its arguments by calling `start`. As under cron, the shell runs a script
 /// that has no `#!` line.
@@ -29,6 +31,15 @@ pub(crate) fn launch<T>(
         }
         outcome => outcome,
     }
+}
+
+/// Starts a program in a process group of its own, without input and without the agent's secret.
+pub(crate) fn launch_service(words: &[OsString]) -> io::Result<Group> {
+    launch(words, |mut command| {
+        // A background group that reads from a terminal would be stopped.
+        command.stdin(Stdio::null()).env_remove(SECRET_VARIABLE);
+        Group::spawn(command)
+    })
 }
 
 /// Checks that [`launch`] would find `program`, and could execute it.

@@ -2,6 +2,9 @@
 
 pub(crate) mod forwarder;
 pub(crate) mod group;
-pub(crate) mod guarded;
+pub(crate) mod guard;
 pub(crate) mod launch;
+mod procfs;
 pub(crate) mod reaper;
+pub(crate) mod service;
+pub(crate) mod subreaper;

@@ -1,5 +1,8 @@
 //! `foca-agent standby` with real processes. Its unit tests check the timing.
 
+#[cfg(target_os = "linux")]
+mod descendants;
+
 use std::fs::{self, Permissions};
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,0 +1,71 @@
+//! A process between a wrapper and its command, which adopts the command's orphans. Linux only.
+//!
+//! Its descendants are exactly the command's processes, and it exits with 0 once none is left. The
+//! wrapper cannot be the subreaper itself, because it would also adopt the orphans of its agent and
+//! of sidecars, and an orphan does not show where it came from.
+//!
+//! Its stdin is a socket. There it writes the command's process ID or a negated `errno`, and later
+//! the exit code.
+
+use std::ffi::OsString;
+use std::io::{self, Read as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+
+use nix::errno::Errno;
+use nix::sys::wait::wait;
+use nix::unistd::{Pid, write};
+
+use crate::process::forwarder::Forwarder;
+use crate::process::group::Group;
+use crate::process::launch::{exit_code, launch_service};
+
+/// The first argument that makes this program a subreaper. The command follows it.
+pub(crate) const ARGUMENT: &str = "_subreaper";
+
+/// Starts a subreaper. Returns it, the ID of its command, and the socket for the exit code.
+pub(crate) fn spawn(words: &[OsString]) -> io::Result<(Group, Pid, tokio::net::UnixStream)> {
+    let (mut socket, theirs) = UnixStream::pair()?;
+    // This is still our own version after an upgrade has replaced the file.
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("foca-agent").arg(ARGUMENT).args(words);
+    command.stdin(OwnedFd::from(theirs));
+    let subreaper = Group::spawn(command)?;
+
+    let mut bytes = [0; 4];
+    socket.read_exact(&mut bytes)?;
+    socket.set_nonblocking(true)?;
+    match i32::from_ne_bytes(bytes) {
+        id @ 1.. => Ok((subreaper, Pid::from_raw(id), socket.try_into()?)),
+        errno => Err(io::Error::from_raw_os_error(-errno)),
+    }
+}
+
+/// Runs the command, and returns once its descendants have ended too. Needs the orphan reaper.
+pub(crate) async fn run(words: &[OsString]) -> io::Result<()> {
+    // Survive the signals that a service manager sends to all processes of a unit.
+    let _signals = Forwarder::catch()?;
+    #[cfg(target_os = "linux")]
+    let adoption = nix::sys::prctl::set_child_subreaper(true);
+
+    let mut command = match launch_service(words) {
+        Ok(command) => command,
+        Err(error) => {
+            let errno = error.raw_os_error().unwrap_or(Errno::EINVAL as i32);
+            write(io::stdin(), &(-errno).to_ne_bytes())?;
+            return Ok(());
+        }
+    };
+    write(io::stdin(), &command.id.as_raw().to_ne_bytes())?;
+    let code = exit_code(command.leader.wait().await?);
+    // The wrapper may have been killed.
+    let _ = write(io::stdin(), &[code]);
+
+    while wait() != Err(Errno::ECHILD) {}
+    // A sandbox that denies this must not prevent the service, but orphans may have escaped.
+    #[cfg(target_os = "linux")]
+    adoption?;
+    Ok(())
+}
