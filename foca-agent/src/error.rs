@@ -7,6 +7,9 @@ use std::path::PathBuf;
 
 use crate::Signal;
 
+/// The exit code if a socket cannot be bound.
+pub(crate) const BIND_FAILED: u8 = 4;
+
 /// An error that makes the agent exit. Displays as a single line.
 ///
 /// No variant has exit code 2, which is reserved for usage errors.
@@ -109,7 +112,7 @@ impl Failure {
             Self::Unread => 0,
             Self::Running(_) => 1,
             Self::BadAddress { .. } => 3,
-            Self::Bind { .. } | Self::Control { .. } => 4,
+            Self::Bind { .. } | Self::Control { .. } => BIND_FAILED,
             Self::Seed { .. } => 5,
             Self::Identity(_) => 6,
             Self::MemberFile { .. } | Self::StateFile { .. } | Self::UnusableState { .. } => 7,

@@ -3,7 +3,8 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{CommandFactory as _, Parser as _};
 
 use crate::cli::args::{Action, AgentOptions, Arguments};
 
@@ -25,7 +26,12 @@ impl StandbyOptions {
     /// Parses the words after `standby`, and the config file that they name.
     pub(crate) fn parse(words: &[OsString]) -> clap::error::Result<Self> {
         let mut parts = words.splitn(2, |word| word == "--");
-        let (Some(options), Some(command @ [_, ..])) = (parts.next(), parts.next()) else {
+        let options = parts.next().unwrap_or_default();
+        // clap recognises these only as the first word, and reports the help as an error.
+        if let Some(help) = options.iter().find(|it| *it == "-h" || *it == "--help") {
+            Arguments::try_parse_from(["foca-agent".into(), "standby".into(), help.clone()])?;
+        }
+        let Some(command @ [_, ..]) = parts.next() else {
             return Err(invalid(
                 "give the agent's options and a command, and put `--` between them: foca-agent \
                  standby --config FILE -- COMMAND",
@@ -34,7 +40,8 @@ impl StandbyOptions {
 
         let run = [&["run".into()], options].concat();
         let line = [&["foca-agent".into()], &run[..]].concat();
-        let Action::Run(agent) = Arguments::parse_with_config(line)?.action else {
+        let arguments = Arguments::parse_with_config(line).map_err(with_own_usage)?;
+        let Action::Run(agent) = arguments.action else {
             unreachable!("the line starts with `run`");
         };
 
@@ -62,6 +69,16 @@ impl StandbyOptions {
             command: command.to_vec(),
         })
     }
+}
+
+/// Replaces the usage of `run`, and drops the tip to put an unknown option after `--`.
+fn with_own_usage(mut error: clap::Error) -> clap::Error {
+    error.remove(ContextKind::Suggested);
+    if let Some(standby) = Arguments::command().find_subcommand_mut("standby") {
+        let usage = ContextValue::StyledStr(standby.render_usage());
+        error.insert(ContextKind::Usage, usage);
+    }
+    error
 }
 
 fn invalid(problem: &str) -> clap::Error {

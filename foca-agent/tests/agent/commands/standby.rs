@@ -161,8 +161,13 @@ fn private_socket_is_hidden_and_removed() {
 #[test]
 fn wrapper_that_has_lost_its_socket_does_not_keep_the_lead() {
     let wrapper = Wrapper::start(ALONE, STUBBORN);
-    wrapper.wait_for("control socket at");
+    wrapper.wait_for("started");
     fs::remove_dir_all(&wrapper.directory).expect("a directory");
+    assert!(
+        wrapper
+            .wait_for("stopping the command")
+            .contains("No such file")
+    );
     wrapper.wait_for("the directory of its socket is gone");
     assert_eq!(wrapper.finish().0, Some(1));
 }
@@ -221,6 +226,24 @@ fn config_of_the_recipe_is_valid_except_as_that_of_the_host() {
         let (actual, log) =
             Wrapper::start(&format!("standby --check --config {path}"), "").finish();
         assert!(actual == Some(code) && log.contains(text), "{log}");
+    }
+}
+
+#[test]
+fn help_and_usage_are_those_of_standby() {
+    for (line, code) in [
+        ("--config missing.toml --help", 0),
+        ("--config missing.toml -h -- true", 0),
+        ("--qourum=2 -- true --help", 2),
+        ("--xyz -- true", 2),
+        ("--quorum=2 -- true", 2),
+    ] {
+        let mut wrapper = command(&["standby"]);
+        wrapper.args(line.split(' '));
+        let (actual, text) = Wrapper::spawn(wrapper).finish();
+        assert_eq!(actual, Some(code), "{line}: {text}");
+        assert!(text.contains("Usage: foca-agent standby <"), "{text}");
+        assert!(!text.contains("-- --"), "{text}");
     }
 }
 
