@@ -3,6 +3,7 @@
 //! Access is controlled by the permissions of the socket file.
 
 pub(crate) mod directory;
+pub(crate) mod election;
 pub(crate) mod events;
 mod isolation;
 pub(crate) mod join;

@@ -1,11 +1,13 @@
 //! The examples of built-in queries and events in `docs/PROTOCOL.md`.
 
+use std::cell::Cell;
 use std::time::{Duration, SystemTime};
 
 use foca_runtime_tokio::NodeId;
 use foca_runtime_tokio::metadata::NamedEvent;
 
-use crate::daemon::node::started;
+use crate::daemon::node::{alone, started};
+use crate::election::lease_exchange::{LEASE, LeaseExchange};
 use crate::keyring::report::{KEYS, Keys};
 use crate::peer_api::forget::{forget, member_events};
 use crate::peer_api::status::{STATUS, Status};
@@ -47,4 +49,66 @@ async fn forget_sends_the_documented_events() {
     assert_eq!(departed().len(), 1);
     forget(&handle, &list, &handle.identity());
     assert_eq!(departed(), []);
+}
+
+thread_local! {
+    static CLOCK: Cell<Duration> = const { Cell::new(Duration::from_secs(80)) };
+}
+
+/// Rule: 2.7
+#[tokio::test]
+async fn lease_is_sent_as_documented_and_a_delay_shortens_it() {
+    let (offer, response) = example(LEASE).split_once(" -> ").expect("two parts");
+    let handle = alone();
+    let (me, mut queries) = (handle.identity(), handle.queries());
+
+    // The lease is 100 ms old, and the heir's clock takes 149.5 ms to arrive.
+    let exchange = LeaseExchange::new(|| CLOCK.get());
+    let send = exchange.send(&handle, &me, Duration::from_millis(79_900));
+    let heir = async {
+        for payload in ["", offer] {
+            let query = queries.next().await.expect("a query");
+            assert_eq!((&*query.name, &*query.payload), (LEASE, payload.as_bytes()));
+            CLOCK.set(CLOCK.get() + Duration::from_micros(149_500));
+            query.respond(response).expect("within the size limit");
+        }
+    };
+    assert_eq!(tokio::join!(send, heir).0, Ok(()));
+}
+
+/// Rule: 2.7
+#[tokio::test]
+async fn malformed_or_repeated_lease_does_nothing() {
+    let (offer, response) = example(LEASE).split_once(" -> ").expect("two parts");
+    let handle = alone();
+    let (me, mut queries) = (handle.identity(), handle.queries());
+    let exchange = LeaseExchange::new(|| CLOCK.get());
+    CLOCK.set(Duration::from_secs(90));
+
+    for (payload, expected) in [
+        ("", None),
+        ("89750", None),
+        ("{}", None),
+        (r#"{"confirmed_at":89750"#, None),
+        (r#"{"confirmed_at":-1}"#, None),
+        (r#"{"confirmed_at":"89750"}"#, None),
+        // From before the agent's start, and from the future.
+        (r#"{"confirmed_at":80000}"#, None),
+        (r#"{"confirmed_at":90001}"#, None),
+        (r#"{"confirmed_at":18446744073709551615}"#, None),
+        (offer, Some(89_750)),
+        (offer, None),
+        (r#"{"confirmed_at":89749}"#, None),
+        (r#"{"confirmed_at":90000,"unknown":1}"#, Some(90_000)),
+    ] {
+        let ask = handle.query(&me, LEASE, payload.as_bytes(), Duration::from_secs(60));
+        let heir = async { exchange.handle_query(queries.next().await.expect("a query")) };
+        assert_eq!(tokio::join!(ask, heir).0, Ok(response.into()));
+        assert_eq!(
+            exchange.claim(),
+            expected.map(Duration::from_millis),
+            "{payload}"
+        );
+        assert_eq!(exchange.claim(), None);
+    }
 }

@@ -97,6 +97,12 @@ impl Service {
         }
     }
 
+    /// Returns whether the subreaper has seen every descendant end.
+    pub(crate) fn has_wholly_ended(&mut self) -> bool {
+        let exit = self.child.leader.try_wait();
+        self.socket.is_some() && matches!(exit, Ok(Some(status)) if status.success())
+    }
+
     fn scan(&mut self, ids: impl Iterator<Item = Pid>) {
         // Once the subreaper has exited, nothing is left to find, and its ID may be reused.
         let Group { leader, id } = &mut self.child;

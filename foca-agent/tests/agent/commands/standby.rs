@@ -2,6 +2,8 @@
 
 #[cfg(target_os = "linux")]
 mod descendants;
+#[cfg(target_os = "linux")]
+mod handover;
 
 use std::fs::{self, Permissions};
 use std::io::Write as _;

@@ -143,6 +143,16 @@ fn only_the_group_stops_with_the_proc_of_another_namespace() {
 }
 
 #[test]
+fn end_of_a_group_alone_gives_no_lease() {
+    if !is_isolated() {
+        return;
+    }
+    let wrapper = start_from(r#"exec unshare --pid --fork "$@""#, &[], "true");
+    wrapper.wait_for("no handover: this host cannot tell");
+    assert!(!wrapper.finish().1.contains("pass the lease"));
+}
+
+#[test]
 fn subreaper_survives_sigterm_and_its_death_stops_the_group() {
     if !is_isolated() {
         return;

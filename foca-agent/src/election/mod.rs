@@ -1,12 +1,22 @@
 //! The leader election of `--election`.
 
+#[cfg(unix)]
+pub(crate) mod lease_exchange;
+
+#[cfg(unix)]
+use std::time::Duration;
+
 use foca_runtime_tokio::Handle;
 use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
+#[cfg(unix)]
+use foca_runtime_tokio::{MemberView, QueryError};
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
+#[cfg(unix)]
+use crate::election::lease_exchange::LeaseExchange;
 use crate::tags::Tags;
 use crate::util::member_names::name_or_addr;
 use crate::util::member_ref::MemberRef;
@@ -39,6 +49,8 @@ pub(crate) struct Election {
     pub(crate) name: String,
     quorum: usize,
     inner: foca_runtime_tokio::Election,
+    #[cfg(unix)]
+    pub(crate) leases: LeaseExchange,
 }
 
 /// The field `election` of `/v1/info`.
@@ -62,6 +74,8 @@ impl Election {
             inner: handle
                 .election(move |member| member.tag(TAG) == name)
                 .quorum(quorum),
+            #[cfg(unix)]
+            leases: LeaseExchange::new(crate::util::time::uptime),
         })
     }
 
@@ -85,6 +99,41 @@ impl Election {
             self.inner.step_down();
         }
         is_leading
+    }
+
+    /// Gives the lease of `standby` to one peer, and returns its name.
+    #[cfg(unix)]
+    pub(crate) async fn pass_lease(
+        &self,
+        handle: &Handle,
+        confirmed_at: Duration,
+    ) -> Result<String, String> {
+        let heir = self.heir(handle).ok_or("the other hosts are no quorum")?;
+        let name = name_or_addr(&heir);
+        match self.leases.send(handle, &heir.id, confirmed_at).await {
+            Ok(()) => Ok(name),
+            Err(QueryError::Unanswered) => Err(format!("{name} runs an older version")),
+            Err(error) => Err(format!("{name} did not confirm it: {error}")),
+        }
+    }
+
+    /// Returns the peer that leads, or would without this agent. A wrong guess costs one restart.
+    #[cfg(unix)]
+    fn heir(&self, handle: &Handle) -> Option<MemberView> {
+        if let Some(leader) = self.inner.leader().filter(|it| !it.is_me) {
+            return Some(leader);
+        }
+
+        let (name, view) = (self.name.clone(), handle.view());
+        let is_rival = move |member: &MemberView| member.tag(TAG) == name && !member.is_me;
+        let rivals: Vec<_> = view.iter().filter(|it| is_rival(it)).cloned().collect();
+        if rivals.len() < self.quorum {
+            return None;
+        }
+
+        // In a quick rollout, the handover delay hides the first in line. That is usually the oldest.
+        let first = handle.election(is_rival).quorum(self.quorum).leader();
+        first.or_else(|| rivals.into_iter().min_by_key(|it| it.id.generation()))
     }
 
     pub(crate) fn status(&self) -> ElectionStatus {

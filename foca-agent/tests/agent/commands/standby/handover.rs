@@ -1,0 +1,73 @@
+//! Leases between real wrappers. The simulation in the crate checks their timing.
+
+use super::{ALONE, STUBBORN, Wrapper};
+use crate::support::harness::{HANG_TIMEOUT, bound_addr, wait_until};
+
+/// Starts three hosts. Returns the one that printed `started`, and the others.
+fn start_three(script: &str) -> (Wrapper, Vec<Wrapper>) {
+    let line = "standby 127.0.0.1:0 --election=service --quorum=2 --control=sock";
+    let mut hosts = vec![Wrapper::start(line, script)];
+    let seed = bound_addr(&hosts[0].wait_for("listening on")).expect("an address");
+    hosts.extend([(); 2].map(|()| Wrapper::start(&format!("{line} -a {seed}"), script)));
+    (take(&mut hosts, "started"), hosts)
+}
+
+fn take(hosts: &mut Vec<Wrapper>, text: &str) -> Wrapper {
+    let find = || hosts.iter().position(|host| host.count(text) > 0);
+    hosts.remove(wait_until(HANG_TIMEOUT, text, find))
+}
+
+#[test]
+fn one_heir_starts_once_the_last_descendant_has_ended() {
+    // The lock's last holder has left the group, and outlives the command.
+    let lock = tempfile::NamedTempFile::new().expect("a file");
+    let job = r#"trap "sleep 0.3; exit" TERM; sleep 600 & echo started; wait"#;
+    let script = format!(
+        "exec 9>{:?}; flock -n 9 || echo overlap; setsid sh -c '{job}' & wait",
+        lock.path()
+    );
+    let (active, mut others) = start_three(&script);
+    active.signal("TERM");
+    active.wait_for("passed the lease to");
+
+    let heir = take(&mut others, "started");
+    heir.wait_for("received the lease of");
+    heir.wait_for("starts the command at once");
+    assert_eq!(others[0].count("received the lease"), 0);
+    assert!(!heir.cli("info --json").contains("lease"));
+    heir.signal("TERM");
+    assert!(!heir.finish().1.contains("overlap"));
+}
+
+#[test]
+fn host_that_loses_the_lead_passes_its_lease_and_stands_by() {
+    let (active, mut others) = start_three("echo started; exec sleep 600");
+    active.cli("tags election=");
+    take(&mut others, "starts the command at once");
+    active.signal("TERM");
+    assert_eq!(active.finish().0, Some(0));
+}
+
+#[test]
+fn crash_passes_a_lease_unless_the_heir_has_just_started() {
+    let (_active, mut others) = start_three("echo started; exit 3");
+    let (code, log) = take(&mut others, "starts the command at once").finish();
+    assert!(
+        code == Some(3) && log.contains("no handover: the command exited"),
+        "{log}"
+    );
+}
+
+#[test]
+fn wrapper_logs_why_it_passes_no_lease() {
+    let cases = [
+        (STUBBORN, "SIGKILL"),
+        ("echo started; exec sleep 600", "no quorum"),
+    ];
+    for (wrapper, reason) in cases.map(|(script, it)| (Wrapper::start(ALONE, script), it)) {
+        wrapper.wait_for("started");
+        wrapper.signal("TERM");
+        assert!(wrapper.wait_for("no handover").contains(reason));
+        assert_eq!(wrapper.finish().1.matches("no handover").count(), 1);
+    }
+}
