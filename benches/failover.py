@@ -192,6 +192,17 @@ def stop_wrapper(term: Term) -> None:
     send({term.host.wrapper.pid, term.pid}, signal.SIGTERM)
 
 
+def roll_out(term: Term) -> None:
+    """Restart the active wrapper three times, but none twice."""
+    restarted: list[Host] = []
+    for _ in HOSTS:
+        for victim in active(term.host.terms, time.monotonic()):
+            if victim.host not in restarted:
+                restarted.append(victim.host)
+                send({victim.host.wrapper.pid, victim.pid}, signal.SIGTERM)
+        time.sleep(12)
+
+
 class Fault(NamedTuple):
     """What happens to the active host."""
 
@@ -212,6 +223,7 @@ FAULTS = {
     "the wrapper is killed": Fault(kill_wrapper, 75),
     "the wrapper is stopped": Fault(stop_wrapper),
     "the service crashes": Fault(lambda term: send({term.pid}, signal.SIGKILL)),
+    "a rollout in the worst order": Fault(roll_out),
 }
 
 
