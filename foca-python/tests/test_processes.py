@@ -1,7 +1,10 @@
 """Members in processes that fork, exit or are killed."""
 
+import signal
+import subprocess
 from collections.abc import Callable
 
+import pytest
 from conftest import Program, history, started
 from foca_cluster import blocking
 
@@ -56,6 +59,18 @@ with join(node.addr) as same:
 os.kill(child, signal.SIGKILL)
 """
 
+CRASH = """
+import threading
+
+def crash(node, daemon=False):
+    threading.Thread(target=lambda: list(node.watch(timeout=0.1)), daemon=daemon).start()
+    node.wait_for_members(2, timeout=20)
+    signal.sigwait([signal.SIGUSR1])
+    raise RuntimeError("crashed")
+
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+"""
+
 GREENLETS = """
 from gevent import monkey
 monkey.patch_all()
@@ -103,6 +118,34 @@ def test_exiting_process_leaves_gracefully(python: Callable[..., Program]) -> No
         assert history(changes, addr, "up") == ["up"]
         assert history(changes, addr, "left")[-1] == "left"
         assert program.communicate(timeout=10) == ("", "")
+
+
+def test_watching_thread_keeps_a_crashed_program_a_member(python: Callable[..., Program]) -> None:
+    with blocking.join("127.0.0.1:0", profile="local") as node:
+        program = python(CRASH + "crash(join())", node.addr)
+        addr = other(node)
+        program.send_signal(signal.SIGUSR1)
+        assert program.stderr is not None
+        assert "RuntimeError: crashed\n" in program.stderr
+        with pytest.raises(subprocess.TimeoutExpired):
+            program.wait(timeout=2)
+        assert other(node) == addr
+
+
+@pytest.mark.parametrize("main", ["with join() as node: crash(node)", "crash(join(), daemon=True)"])
+def test_block_or_daemon_thread_lets_a_crashed_program_leave(
+    python: Callable[..., Program], main: str
+) -> None:
+    with blocking.join("127.0.0.1:0", profile="local", retain_departed=600) as node:
+        program = python(CRASH + main, node.addr)
+        other(node)
+        program.send_signal(signal.SIGUSR1)
+        assert program.wait(timeout=20) == 1
+        for change in node.watch(timeout=20):
+            assert change is not None
+            if node.gone:
+                break
+        assert [member.state for member in node.gone] == ["left"]
 
 
 def test_killed_program_is_down(python: Callable[..., Program]) -> None:

@@ -64,6 +64,24 @@ def test_members_agree_on_owners_and_on_what_moves() -> None:
         ]
 
 
+def test_graceful_restart_moves_keys_away_and_back_by_default() -> None:
+    def owners_among(names: set[str]) -> list[str]:
+        for change in node.watch(timeout=20):
+            assert change is not None
+            if {member.name for member in node.members} == names:
+                break
+        ring = node.ring()
+        return [owner.name for key in range(100) for owner in ring.owners(str(key), 1)]
+
+    with blocking.join(ANY, name="a") as node:
+        with blocking.join(ANY, seeds=[node.addr], name="b") as other:
+            before = owners_among({"a", "b"})
+            assert "b" in before
+        assert owners_among({"a"}) == ["a"] * 100
+        with blocking.join(other.addr, seeds=[node.addr], name="b"):
+            assert owners_among({"a", "b"}) == before
+
+
 def test_ring_rejects_invalid_arguments() -> None:
     with blocking.join(ANY, profile="local") as node:
         ring = node.ring()

@@ -33,6 +33,8 @@ pub enum GoneReason {
 }
 
 /// A member in a [`View`](crate::View).
+///
+/// Equality includes the state and the metadata, so track a member by its address.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct MemberView<I = NodeId> {
@@ -152,7 +154,8 @@ impl<I> MemberView<I> {
     /// [`NodeConfig::meta`](crate::NodeConfig::meta). It is decoded once and cached.
     ///
     /// Returns `None` if the member has none or is still [pending](Self::is_pending). Always use
-    /// the type that the member published: another type yields `None` or a wrong value.
+    /// the type that the member published: another type yields `None` or a wrong value, and makes
+    /// later calls with the right type return `None`.
     #[must_use]
     pub fn meta<M: DeserializeOwned + Send + Sync + 'static>(&self) -> Option<&M> {
         self.metadata()?.get()
