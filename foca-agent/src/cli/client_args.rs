@@ -86,7 +86,8 @@ pub(crate) struct LogOptions {
     #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
 
-    /// Show only events of these comma-separated types.
+    /// Comma-separated types to show (silent: a probe failed; accused: this agent was suspected;
+    /// replaced: a name moved).
     #[arg(long = "type", value_name = "TYPE", value_delimiter = ',')]
     #[arg(value_parser = one_of(&EVENT_TYPES))]
     pub(crate) types: Vec<String>,
