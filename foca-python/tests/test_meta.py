@@ -1,6 +1,7 @@
 """Metadata of members."""
 
 import asyncio
+import os
 import time
 from collections.abc import Callable
 
@@ -59,6 +60,23 @@ def test_agents_show_metadata_as_tags(agent: str, run: Callable[..., Program]) -
         run(agent, "run", "127.0.0.1:0", "--control=none", *options)
         (other,) = (peer for peer in node.wait_for_members(2, timeout=10) if not peer.is_me)
         wait_for(node, other.addr, {"zone": "c"})
+
+
+def test_tag_changes_beside_typed_metadata_are_reported(run: Callable[..., Program]) -> None:
+    program = os.environ.get("FOCA_TYPED_MEMBER") or pytest.skip("`check` builds the Rust member")
+    with blocking.join("127.0.0.1:0", tags={}) as node:
+        run(program, node.addr)
+        changes = node.watch(timeout=20)
+        for change in changes:
+            assert change is not None
+            if (member := change.member).tags:
+                break
+
+        for load in "12345":
+            node.query(member, "load", load, timeout=20)
+            change = next(it for it in changes if it is None or it.kind == "changed")
+            assert change is not None
+            assert change.member.tags == {"load": load}
 
 
 def test_invalid_metadata_is_rejected() -> None:
