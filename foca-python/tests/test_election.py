@@ -1,11 +1,13 @@
 """The election object."""
 
 import asyncio
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import foca_cluster
 import pytest
-from foca_cluster import blocking
+from foca_cluster import _waiting, blocking
 
 ANY = "127.0.0.1:0"
 WORKER = {"role": "worker"}
@@ -54,6 +56,47 @@ def test_quorum_is_awaited_and_lost_in_asyncio() -> None:
             await asyncio.wait_for(waiter, 20)
 
     asyncio.run(main())
+
+
+def test_change_wakes_every_task() -> None:
+    async def main() -> None:
+        async with foca_cluster.join(ANY, profile="local", tags=WORKER) as node:
+            election = node.election(role="worker")
+            await election.elected(timeout=20)
+            await election.changed(timeout=20)
+            waiters = [asyncio.create_task(election.changed(timeout=20)) for _ in range(3)]
+            await asyncio.sleep(0)
+
+            node.remove_tag("role")
+            await asyncio.gather(*waiters)
+            assert election.leadership is None
+            with pytest.raises(TimeoutError):
+                await election.changed(timeout=0.1)
+
+    asyncio.run(main())
+
+
+def test_change_wakes_every_thread(monkeypatch: pytest.MonkeyPatch) -> None:
+    waiting: set[int] = set()
+    wait_until_readable = _waiting.wait_until_readable
+
+    def record_wait(descriptor: int, timeout: float) -> None:
+        waiting.add(threading.get_ident())
+        wait_until_readable(descriptor, timeout)
+
+    with ThreadPoolExecutor(3) as pool, blocking.join(ANY, profile="local", tags=WORKER) as node:
+        election = node.election(role="worker")
+        election.elected(timeout=20)
+        election.changed(timeout=20)
+        monkeypatch.setattr(_waiting, "wait_until_readable", record_wait)
+        waiters = [pool.submit(election.changed, timeout=20) for _ in range(3)]
+        while len(waiting) < len(waiters):
+            time.sleep(0.01)
+
+        node.remove_tag("role")
+        for waiter in waiters:
+            waiter.result()
+        assert election.leadership is None
 
 
 def test_only_a_candidate_in_two_elections_is_warned(caplog: pytest.LogCaptureFixture) -> None:

@@ -182,16 +182,20 @@ class BaseElection:
         return TimeoutError(f"{what} after {timeout} s: {state}")
 
     def _until_changed(self) -> Condition[bool]:
-        return Condition(self._native.listen(), self._take_change)
+        # Each waiter keeps its own copy, or the first to wake would hide the change from the rest.
+        seen = self._seen
+        return Condition(self._native.listen(), lambda: self._take_change(seen))
 
     def _until_elected(self) -> Condition[Leadership]:
         return Condition(self._native.listen(), lambda: self.leadership)
 
-    def _take_change(self) -> bool | None:
+    def _take_change(self, seen: object) -> bool | None:
         leader = self.leader
         current = (None if leader is None else (leader.addr, leader.generation), self.leadership)
-        seen, self._seen = self._seen, current
-        return True if seen != current else None
+        if current == seen:
+            return None
+        self._seen = current
+        return True
 
 
 def _check_seconds(name: str, seconds: float) -> None:
