@@ -132,6 +132,36 @@ fn missing_keys_are_named_as_in_the_file() {
 }
 
 #[test]
+fn flag_may_rely_on_a_key_of_the_file() {
+    let path = directory("flag-with-file").join("agent.toml");
+    let check = |keys: &str, flag: &str| {
+        fs::write(&path, format!("bind = '127.0.0.1:0'\n{keys}")).expect("a file");
+        let mut check = command(&["run", "--check", flag, "--config"]);
+        check.arg(&path);
+        let output = run_to_completion(TIMEOUT, check);
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
+        (output.status.code(), text)
+    };
+
+    for (option, value, required, keys) in [
+        ("quorum", "3", "election", "election = 'cron'\nquorum = 2"),
+        ("http-host", "db1", "http", "http = '127.0.0.1:0'"),
+    ] {
+        let flag = format!("--{option}={value}");
+        let (code, text) = check(keys, &flag);
+        let is_set = |line: &str| line.starts_with(option) && line.contains(value);
+        assert!(code == Some(0) && text.lines().any(is_set), "{text}");
+
+        // The requirement still holds, with a file and without one.
+        let (code, text) = check("", &flag);
+        let expected = format!("agent.toml: {required} is missing");
+        assert!(code == Some(2) && text.contains(&expected), "{text}");
+        let output = run_to_completion(TIMEOUT, command(&["run", "127.0.0.1:0", "--check", &flag]));
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+    }
+}
+
+#[test]
 fn check_prints_startup_warnings() {
     let file = "bind = '127.0.0.1:0'\nhandler = 'true'\n[tag]\ncluster = 'a'";
     let (code, text) = check_as_service("check-warnings", file);
