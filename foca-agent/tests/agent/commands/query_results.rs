@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
-use std::thread;
+use std::{panic, thread};
 
 use foca_runtime_tokio::metadata::NamedEvent;
 use foca_runtime_tokio::{Addresses, Handle, Query, join};
@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::support::client::{TestCluster, cli, cli_output};
-use crate::support::harness::{Agent, TIMEOUT};
+use crate::support::client::{QUERY_TIMEOUT_SECONDS, TestCluster, cli, cli_output};
+use crate::support::harness::{Agent, HANG_TIMEOUT, TIMEOUT};
 
 /// An agent, and a library member named `app` whose queries the test handles.
 struct Pair {
@@ -72,7 +72,9 @@ impl Pair {
 /// Returns the status and the body of the response.
 fn post(socket: &Path, route: &str, body: &Value) -> (u16, Value) {
     let mut stream = UnixStream::connect(socket).expect("the socket");
-    stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    stream
+        .set_read_timeout(Some(HANG_TIMEOUT))
+        .expect("a timeout");
     let body = body.to_string();
     let head = format!("POST {route} HTTP/1.0\r\nContent-Length: {}", body.len());
     write!(stream, "{head}\r\n\r\n{body}").expect("it reads");
@@ -98,7 +100,12 @@ fn binary_payloads_arrive_unchanged() {
 
     // The limit applies to the decoded bytes, of which these are 1,023.
     let base64 = "////".repeat(341);
-    let query = json!({"name": "q", "member": ["app"], "payload_base64": base64});
+    let query = json!({
+        "name": "q",
+        "member": ["app"],
+        "payload_base64": base64,
+        "timeout": QUERY_TIMEOUT_SECONDS,
+    });
     let echo = |query: Query| {
         assert_eq!(query.payload, [0xFF; 1_023]);
         let payload = query.payload.clone();
@@ -183,8 +190,9 @@ fn panicking_handler_is_not_reported_as_missing() {
     let pair = Pair::new("handler-panics");
     let (code, line, _) = pair.query(|query| {
         pair.runtime.spawn(async move {
-            assert!(query.name.is_empty(), "this handler is meant to panic");
-            query.respond("done")
+            let _query = query;
+            // Unlike `panic!`, this prints no backtrace, which can block the runtime for seconds.
+            panic::resume_unwind(Box::new("this handler is meant to panic"));
         })
     });
     assert_eq!((code, &parse(&line)["code"]), (1, &json!(1)), "{line}");

@@ -7,7 +7,7 @@
 use std::fs;
 
 use crate::support::client::TestCluster;
-use crate::support::harness::{Agent, TIMEOUT, command, run_to_completion, wait_until};
+use crate::support::harness::{Agent, HANG_TIMEOUT, command, run_to_completion, wait_until};
 use crate::support::http::get;
 use crate::support::namespace::is_isolated;
 
@@ -77,8 +77,9 @@ impl Reader {
         }
 
         // A reader types more slowly than gossip spreads, so the test repeats the command instead.
-        wait_until(TIMEOUT, &format!("`{line}` prints:\n{expected}"), || {
-            let output = run_to_completion(TIMEOUT, typed());
+        let what = format!("`{line}` prints:\n{expected}");
+        wait_until(HANG_TIMEOUT, &what, || {
+            let output = run_to_completion(HANG_TIMEOUT, typed());
             let text = String::from_utf8([output.stderr, output.stdout].concat()).expect("UTF-8");
             eprintln!("$ {line}\n{text}");
             (output.status.success() && comparable(&text) == comparable(expected)).then_some(())

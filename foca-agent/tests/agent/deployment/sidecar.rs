@@ -8,9 +8,9 @@ use std::process::{Child, Command};
 
 use serde_json::{Value, json};
 
-use crate::support::client::{TestCluster, cli, cli_output};
+use crate::support::client::{QUERY_TIMEOUT_SECONDS, TestCluster, cli, cli_output};
 use crate::support::harness::{
-    TIMEOUT, directory, has_tool, launcher, run_to_completion, wait_until,
+    HANG_TIMEOUT, TIMEOUT, directory, has_tool, launcher, run_to_completion, wait_until,
 };
 
 /// Returns a shell that runs one function of the recipe.
@@ -28,7 +28,7 @@ fn recipe(socket: &Path, function: &str) -> Command {
 
 /// Runs a function of the recipe, and returns whether it succeeded and its lines of JSON.
 fn call(socket: &Path, function: &str) -> (bool, Vec<Value>) {
-    let output = run_to_completion(TIMEOUT, recipe(socket, function));
+    let output = run_to_completion(HANG_TIMEOUT, recipe(socket, function));
     let text = String::from_utf8(output.stdout).expect("UTF-8");
     let parse = |line| serde_json::from_str(line).expect(line);
     (output.status.success(), text.lines().map(parse).collect())
@@ -101,7 +101,7 @@ fn recipe_publishes_follows_sends_and_drains() {
         let (_, log) = cli(&web2_socket, "log --type user");
         log.ends_with("  deploy v2\n").then_some(())
     });
-    let (succeeded, lines) = call(&socket, "query_load");
+    let (succeeded, lines) = call(&socket, &format!("query_load {QUERY_TIMEOUT_SECONDS}"));
     let results = lines
         .iter()
         .map(|it| json!([it["of"], it["code"], it["answer"]]));

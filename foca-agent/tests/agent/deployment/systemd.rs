@@ -10,9 +10,10 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
+use crate::support::client::QUERY_TIMEOUT_SECONDS;
 use crate::support::harness::{
-    Agent, KillOnDrop, TIMEOUT, command, directory, has_tool, launcher, run_to_completion,
-    wait_for_text,
+    Agent, HANG_TIMEOUT, KillOnDrop, TIMEOUT, command, directory, has_tool, launcher,
+    run_to_completion, wait_for_text,
 };
 use crate::support::namespace::{agent, is_isolated, run};
 
@@ -22,19 +23,23 @@ const UNIT: &str = include_str!("../../../foca-agent.service");
 const EXPOSURE_MAX: u32 = 25;
 
 /// Exercises the agent in `$0`: TCP, name resolution, the state file, the control socket, a
-/// handler, a reload and a graceful leave.
+/// handler, a reload and a graceful leave. `$1` is the query's timeout.
+///
+/// A failure kills the agent, because `strace` waits for every process.
 const WORKLOAD: &str = r#"
 "$0" secret secret.txt
 "$0" run 127.0.0.1:7946 -a localhost:7946 --name a --secret-file secret.txt --state state.json \
     -f members --http 127.0.0.1 --control agent.sock \
     --handler 'query:copy=cp state.json new && mv new old && grep -c kernel old; ip link >/dev/null' &
+trap 'kill -KILL $!' EXIT
 export FOCA_AGENT=agent.sock
-until [ -S agent.sock ]; do sleep 0.1; done
+until [ -S agent.sock ]; do kill -0 $!; sleep 0.1; done
 "$0" tags drain=kernel
-"$0" query copy
+"$0" query copy --timeout "$1"
 bash -c 'exec 3<>/dev/tcp/127.0.0.1/7947; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; cat <&3'
 "$0" reload
 kill -TERM $!
+trap - EXIT
 wait $!
 "#;
 
@@ -370,8 +375,9 @@ fn unit_file_allows_the_system_calls_and_sockets_in_use() {
     strace
         .args(["-f", "-o", "trace", "sh", "-ec", WORKLOAD])
         .arg(env!("CARGO_BIN_EXE_foca-agent"))
+        .arg(format!("{QUERY_TIMEOUT_SECONDS}s"))
         .current_dir(&directory);
-    let output = run_to_completion(3 * TIMEOUT, strace);
+    let output = run_to_completion(2 * HANG_TIMEOUT, strace);
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{output:?}");
     assert!(

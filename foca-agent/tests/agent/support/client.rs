@@ -2,14 +2,29 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
+use crate::support::harness::{
+    Agent, HANG_TIMEOUT, TIMEOUT, command, directory, run_to_completion,
+};
+
+/// The timeout of a query whose duration no test is about, because a busy machine can exceed the
+/// default. It is below `HANG_TIMEOUT`, so that the client reports which member did not respond.
+pub(crate) const QUERY_TIMEOUT_SECONDS: u64 = 120;
 
 /// Runs a client command against the socket `agent`. Returns its exit code, stdout and stderr.
+///
+/// A query without `--timeout` gets [`QUERY_TIMEOUT_SECONDS`].
 pub(crate) fn cli_output(agent: &Path, line: &str) -> (i32, String, String) {
     let arguments: Vec<&str> = line.split(' ').collect();
     let mut client_run = command(&arguments);
     client_run.env("FOCA_AGENT", agent);
-    let output = run_to_completion(TIMEOUT, client_run);
+    let timeout = if arguments[0] == "query" && !line.contains("--timeout") {
+        client_run.arg(format!("--timeout={QUERY_TIMEOUT_SECONDS}s"));
+        HANG_TIMEOUT
+    } else {
+        TIMEOUT
+    };
+
+    let output = run_to_completion(timeout, client_run);
     let code = output.status.code().expect("not killed by a signal");
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (code, text(output.stdout), text(output.stderr))
