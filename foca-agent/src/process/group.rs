@@ -17,19 +17,17 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Processes that are stopped together.
 pub(crate) trait Stop {
-    /// Sends SIGTERM. A search for the processes must end once `is_overdue`.
-    fn terminate(&mut self, is_overdue: impl Fn() -> bool);
-
-    fn kill(&mut self);
+    /// Sends `signal` to each process once.
+    fn signal(&mut self, signal: Signal);
 
     fn is_running(&mut self) -> bool;
 
     /// Sends SIGTERM, and SIGKILL once `is_overdue`. Returns whether all exited before that.
     async fn stop(&mut self, is_overdue: impl Fn() -> bool) -> bool {
-        self.terminate(&is_overdue);
+        self.signal(Signal::SIGTERM);
         while self.is_running() {
             if is_overdue() {
-                self.kill();
+                self.signal(Signal::SIGKILL);
                 return false;
             }
             sleep(POLL_INTERVAL).await;
@@ -64,12 +62,8 @@ impl Group {
 }
 
 impl Stop for Group {
-    fn terminate(&mut self, _: impl Fn() -> bool) {
-        let _ = killpg(self.id, Signal::SIGTERM);
-    }
-
-    fn kill(&mut self) {
-        let _ = killpg(self.id, Signal::SIGKILL);
+    fn signal(&mut self, signal: Signal) {
+        let _ = killpg(self.id, signal);
     }
 
     /// Ignores the leftovers of other users, because waiting would not make them stop.
@@ -83,7 +77,7 @@ impl Drop for Group {
         awaited().remove(&self.id);
         // Background jobs of a command that has exited keep running.
         if self.leader.id().is_some() {
-            let _ = killpg(self.id, Signal::SIGTERM);
+            self.signal(Signal::SIGTERM);
         }
     }
 }

@@ -1,17 +1,15 @@
 //! The processes that Linux lists in `/proc`.
 
-use std::collections::BTreeMap;
-use std::fs;
+use std::path::Path;
+use std::{fs, iter};
 
-use nix::sys::signal::{Signal, kill, killpg};
-use nix::unistd::{Pid, getsid};
+use nix::unistd::Pid;
 
 pub(crate) struct Process {
     pub(crate) id: Pid,
     pub(crate) name: String,
     pub(crate) group: Pid,
     parent: Pid,
-    session: Pid,
     /// Distinguishes this process from a later one with the same ID.
     started_at: u64,
 }
@@ -29,7 +27,6 @@ impl Process {
             name: name.to_owned(),
             parent: pid(1)?,
             group: pid(2)?,
-            session: pid(3)?,
             started_at: fields.get(19)?.parse().ok()?,
         })
     }
@@ -38,47 +35,48 @@ impl Process {
     pub(crate) fn refresh(&self) -> Option<Self> {
         Self::read(self.id).filter(|current| current.started_at == self.started_at)
     }
-
-    /// Kills this descendant, if possible with its group, because no fork escapes that.
-    pub(crate) fn kill(&self) {
-        // Within our session, it could have joined the group of a bystander.
-        let _ = if self.group == self.id || getsid(None).is_ok_and(|own| own != self.session) {
-            killpg(self.group, Signal::SIGKILL)
-        } else {
-            kill(self.id, Signal::SIGKILL)
-        };
-    }
 }
 
-/// Returns whether `/proc` belongs to our PID namespace. The IDs of another mean nothing here.
+/// Returns whether `/proc` lists children, and belongs to our PID namespace. The IDs of another mean
+/// nothing here.
 pub(crate) fn is_usable() -> bool {
     // `NSpid` has an ID for each namespace from that of `/proc` down to ours. Not all kernels have it.
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let field = |name| status.lines().find_map(|line| line.strip_prefix(name));
     let ids = field("NSpid:").or_else(|| field("Pid:"));
     ids.is_some_and(|ids| ids.trim() == Pid::this().to_string())
+        && Path::new("/proc/thread-self/children").exists()
 }
 
-/// Lists the IDs of all processes, which is much faster than reading them.
-pub(crate) fn ids() -> impl Iterator<Item = Pid> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
+/// Walks the descendants of a subreaper, however many other processes the host has. Each is read
+/// just before it is yielded. One that starts or loses its parent meanwhile may be missed.
+pub(crate) fn descendants(root: Pid) -> impl Iterator<Item = Process> {
+    let mut pending = Vec::new();
+    let mut latest = root;
+    iter::from_fn(move || {
+        pending.extend(children(latest).into_iter().map(|child| (child, latest)));
+        loop {
+            let (id, parent) = pending.pop()?;
+            // With any other parent, the ID may have been reused since it was listed.
+            if let Some(process) = Process::read(id)
+                && [parent, root].contains(&process.parent)
+            {
+                latest = id;
+                return Some(process);
+            }
+        }
+    })
 }
 
-/// Returns the descendants of `root` among `ids`, parents first.
-pub(crate) fn descendants(root: Pid, ids: impl Iterator<Item = Pid>) -> Vec<Process> {
-    let mut children = BTreeMap::<Pid, Vec<Process>>::new();
-    for process in ids.filter_map(Process::read) {
-        children.entry(process.parent).or_default().push(process);
-    }
-
-    let mut found = children.remove(&root).unwrap_or_default();
-    let mut next = 0;
-    while let Some(parent) = found.get(next) {
-        found.extend(children.remove(&parent.id).unwrap_or_default());
-        next += 1;
-    }
-    found
+fn children(parent: Pid) -> Vec<Pid> {
+    // Each thread lists the children that it started, with a space after each.
+    let threads = fs::read_dir(format!("/proc/{parent}/task")).into_iter();
+    let read = |thread: fs::DirEntry| fs::read_to_string(thread.path().join("children")).ok();
+    let text: String = threads.flatten().flatten().filter_map(read).collect();
+    text.split(' ')
+        .flat_map(str::parse)
+        .map(Pid::from_raw)
+        .collect()
 }
 
 #[cfg(all(test, target_os = "linux"))]
@@ -98,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn name_cannot_pose_as_fields() {
+    fn child_of_any_thread_is_found_whatever_its_name() {
         let directory = tempfile::tempdir().unwrap();
         let program = directory.path().join("a) S 1 1 1 (\n");
         symlink("/bin/sh", &program).unwrap();
@@ -111,7 +109,8 @@ mod tests {
             .unwrap();
         child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
 
-        let process = Process::read(Pid::from_raw(child.id().cast_signed())).unwrap();
+        let id = Pid::from_raw(child.id().cast_signed());
+        let process = descendants(Pid::this()).find(|it| it.id == id).unwrap();
         assert_eq!(
             (&*process.name, process.parent),
             ("a) S 1 1 1 (\n", Pid::this())

@@ -20,6 +20,9 @@ use crate::process::subreaper;
 /// How long processes may take to disappear after SIGKILL, such as to free their memory.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The same if we may not signal one. It is short, because a successor is about to start.
+const DENIED_TIMEOUT: Duration = Duration::from_millis(200);
+
 /// Dropping this value kills the command's process group.
 pub(crate) struct Service {
     /// The ID of the command, and of its group.
@@ -29,8 +32,6 @@ pub(crate) struct Service {
     child: Group,
     /// The socket of the subreaper.
     socket: Option<UnixStream>,
-    /// The result of the latest scan, so that SIGKILL need not wait for another.
-    descendants: Vec<Process>,
 }
 
 impl Service {
@@ -49,7 +50,6 @@ impl Service {
             guard,
             child,
             socket,
-            descendants: Vec::new(),
         })
     }
 
@@ -64,35 +64,32 @@ impl Service {
         self.child.leader.wait().await.map(exit_code)
     }
 
-    /// Repeats SIGKILL until nothing is left, because a process may fork during a scan.
-    ///
-    /// # Errors
-    ///
-    /// Names a process that we may not signal, or that outlasts [`KILL_TIMEOUT`].
+    /// Repeats SIGKILL until nothing is left, because a process may fork before the signal arrives.
+    /// Fails with the name of a survivor, and the cause.
     pub(crate) async fn kill_rest(&mut self) -> Result<(), String> {
         let start = Instant::now();
         loop {
-            self.scan(procfs::ids());
-            self.kill();
             sleep(POLL_INTERVAL).await;
 
-            let has_exited = !matches!(self.child.leader.try_wait(), Ok(None));
-            let is_late = !has_exited && start.elapsed() >= KILL_TIMEOUT;
-            let problem = |check: nix::Result<()>| match check {
-                Err(Errno::EPERM) => Some("this user may not signal it"),
-                _ => is_late.then_some("it outlasts SIGKILL"),
-            };
-            for Process { id, name, .. } in self.survivors() {
-                if let Some(problem) = problem(kill(id, None)) {
-                    return Err(format!("process {id} {name:?}: {problem}"));
+            // `/proc` may be unusable, or hide the processes of other users.
+            let mut survivor = format!("process {} or a descendant", self.id);
+            let mut is_denied = self.guard.signal(Some(Signal::SIGKILL)) == Err(Errno::EPERM);
+            for Process { id, name, .. } in self.descendants() {
+                let is_foreign = kill(id, Signal::SIGKILL) == Err(Errno::EPERM);
+                if is_foreign || !is_denied {
+                    (survivor, is_denied) = (format!("process {id} {name:?}"), is_foreign);
                 }
             }
-            // `/proc` may be unusable, or hide the processes of other users.
-            if let Some(problem) = problem(self.guard.signal(None)) {
-                return Err(format!("process {} or a descendant: {problem}", self.id));
-            }
-            if has_exited {
+
+            let (timeout, cause) = if is_denied {
+                (DENIED_TIMEOUT, "this user may not signal it")
+            } else if self.has_child() {
+                (KILL_TIMEOUT, "it outlasts SIGKILL")
+            } else {
                 return Ok(());
+            };
+            if start.elapsed() >= timeout {
+                return Err(format!("{survivor}: {cause}"));
             }
         }
     }
@@ -103,40 +100,32 @@ impl Service {
         self.socket.is_some() && matches!(exit, Ok(Some(status)) if status.success())
     }
 
-    fn scan(&mut self, ids: impl Iterator<Item = Pid>) {
-        // Once the subreaper has exited, nothing is left to find, and its ID may be reused.
-        let Group { leader, id } = &mut self.child;
-        if self.socket.is_some() {
-            let ids = ids.take_while(|_| matches!(leader.try_wait(), Ok(None)));
-            self.descendants = procfs::descendants(*id, ids);
-        }
+    fn has_child(&mut self) -> bool {
+        matches!(self.child.leader.try_wait(), Ok(None))
     }
 
-    fn survivors(&self) -> impl Iterator<Item = Process> {
-        self.descendants.iter().filter_map(Process::refresh)
+    fn descendants(&mut self) -> impl Iterator<Item = Process> {
+        // Once the subreaper has exited, its ID may be reused.
+        let root = (self.socket.is_some() && self.has_child()).then_some(self.child.id);
+        root.into_iter().flat_map(procfs::descendants)
     }
 }
 
 impl Stop for Service {
-    fn terminate(&mut self, is_overdue: impl Fn() -> bool) {
+    fn signal(&mut self, signal: Signal) {
         // List first, to spare what the service starts in order to clean up.
-        let ids: Vec<_> = procfs::ids().collect();
-        let _ = self.guard.signal(Some(Signal::SIGTERM));
-
-        self.scan(ids.into_iter().take_while(|_| !is_overdue()));
-        // A second SIGTERM makes many programs skip their cleanup.
-        for process in self.survivors().filter(|it| it.group != self.id) {
-            let _ = kill(process.id, Signal::SIGTERM);
+        let descendants: Vec<_> = self.descendants().collect();
+        let _ = self.guard.signal(Some(signal));
+        for process in descendants.iter().filter_map(Process::refresh) {
+            // A second SIGTERM makes many programs skip their cleanup.
+            if process.group != self.id {
+                let _ = kill(process.id, signal);
+            }
         }
     }
 
-    fn kill(&mut self) {
-        let _ = self.guard.signal(Some(Signal::SIGKILL));
-        self.survivors().for_each(|process| process.kill());
-    }
-
     fn is_running(&mut self) -> bool {
-        let has_child = matches!(self.child.leader.try_wait(), Ok(None));
+        let has_child = self.has_child();
         self.guard.signal(None) != Err(Errno::ESRCH) || has_child
     }
 }
