@@ -76,11 +76,14 @@ impl LeaseExchange {
         let now = (self.clock)();
         if let Ok(Offer { confirmed_at }) = serde_json::from_slice(&query.payload) {
             let confirmed_at = Duration::from_millis(confirmed_at);
+            let sender = query.from.socket_addr();
             let mut inbox = lock(&self.inbox);
             if inbox.latest < confirmed_at && confirmed_at <= now {
-                info!("received the lease of {}", query.from.socket_addr());
+                info!("received the lease of {sender}");
                 inbox.latest = confirmed_at;
                 inbox.is_unclaimed = true;
+            } else {
+                info!("no handover: the lease of {sender} is outdated or invalid");
             }
         }
         let _ = query.respond(serde_json::to_vec(&Clock { now: millis(now) }).unwrap_or_default());

@@ -11,6 +11,7 @@ use crate::election::lease_exchange::{LEASE, LeaseExchange};
 use crate::keyring::report::{KEYS, Keys};
 use crate::peer_api::forget::{forget, member_events};
 use crate::peer_api::status::{STATUS, Status};
+use crate::util::tasks::with_timeout;
 
 /// Returns the example for a query or event.
 fn example(name: &str) -> &'static str {
@@ -56,7 +57,7 @@ thread_local! {
 }
 
 /// Rule: 2.7
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn lease_is_sent_as_documented_and_a_delay_shortens_it() {
     let (offer, response) = example(LEASE).split_once(" -> ").expect("two parts");
     let handle = alone();
@@ -67,7 +68,7 @@ async fn lease_is_sent_as_documented_and_a_delay_shortens_it() {
     let send = exchange.send(&handle, &me, Duration::from_millis(79_900));
     let heir = async {
         for payload in ["", offer] {
-            let query = queries.next().await.expect("a query");
+            let query = with_timeout(queries.next()).await.expect("a query");
             assert_eq!((&*query.name, &*query.payload), (LEASE, payload.as_bytes()));
             CLOCK.set(CLOCK.get() + Duration::from_micros(149_500));
             query.respond(response).expect("within the size limit");

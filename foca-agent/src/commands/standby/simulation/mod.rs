@@ -16,7 +16,7 @@ fn seeds(default: u64) -> Range<u64> {
     0..env::var("FOCA_SEEDS").map_or(default, |count| count.parse().unwrap())
 }
 
-/// Runs a schedule, and checks that one copy runs in the end.
+/// Runs a schedule. Checks that no lease starts a second copy, and that one runs in the end.
 fn run(seed: u64, profile: &str, hosts: &[bool], schedule: impl Fn(&mut Cluster)) -> Figures {
     let mut cluster = Cluster::new(seed, profile, hosts);
     schedule(&mut cluster);
@@ -232,12 +232,10 @@ fn leases_do_not_add_to_the_overlaps_of_two_coinciding_faults() {
     let [new, old] = [true, false].map(|it| overlaps(10, &[it; 3], leader_returns).len());
     assert!(new <= old, "{new} with leases, {old} without");
 
-    // Here the queries change all later random choices, so allow for two standard deviations.
-    let [new, old] = [true, false].map(|it| overlaps(10, &[it; 5], partition_heals).len());
-    assert!(
-        new <= old + (4 * (new + old)).isqrt(),
-        "{new} with leases, {old} without"
-    );
+    // Here both overlap too rarely for a few runs to compare them. No lease may be the cause.
+    for seed in seeds(10) {
+        run(seed, "lan", FIVE, partition_heals);
+    }
 }
 
 fn planned_move(cluster: &mut Cluster) {
