@@ -192,13 +192,17 @@ fn heir_is_cut_off_before_peers_know_that_it_leads() {
 #[test]
 #[ignore = "a long simulation"]
 fn heir_stalls_in_a_partition_before_it_leads() {
-    let schedule = |cluster: &mut Cluster| {
-        cut_heir(cluster, 260..300, 3, FOREVER);
-        cluster.run(400);
-        stutter(cluster, 1, 1_900, 1);
-        stutter(cluster, 1, 740, 10);
-    };
-    assert_eq!(overlaps(30, FIVE, schedule), [0; 0]);
+    // The stall begins before the heir has used its lease, or afterwards.
+    for (cut_at, stall_at, length) in [(80, 80, 1_980), (260, 660, 1_900)] {
+        let schedule = |cluster: &mut Cluster| {
+            cut_heir(cluster, cut_at..cut_at + 20, 3, FOREVER);
+            cluster.run(stall_at - cut_at);
+            cluster.inject(1, Fault::Stall(length));
+            cluster.run(2_100);
+            stutter(cluster, 1, 740, 10);
+        };
+        assert_eq!(overlaps(30, FIVE, schedule), [0; 0], "{stall_at} ms");
+    }
 }
 
 #[test]
