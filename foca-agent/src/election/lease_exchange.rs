@@ -37,6 +37,7 @@ pub(crate) struct LeaseExchange {
     inbox: Arc<Mutex<Inbox>>,
 }
 
+#[derive(Default)]
 struct Inbox {
     /// Only a later lease is accepted, so a repeated one does nothing.
     latest: Duration,
@@ -45,15 +46,12 @@ struct Inbox {
 
 impl LeaseExchange {
     pub(crate) fn new(clock: fn() -> Duration) -> Self {
-        // An earlier lease may have reached the previous agent on this host.
-        let inbox = Arc::new(Mutex::new(Inbox {
-            latest: clock(),
-            is_unclaimed: false,
-        }));
+        let inbox = Arc::default();
         Self { clock, inbox }
     }
 
-    /// Gives a lease to `heir`. It may have arrived even if this fails.
+    /// Gives a lease to `heir`. It may have arrived even if this fails. A query names a generation,
+    /// so a restarted agent cannot receive it again.
     pub(crate) async fn send(
         &self,
         handle: &Handle,

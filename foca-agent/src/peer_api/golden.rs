@@ -93,8 +93,7 @@ async fn malformed_or_repeated_lease_does_nothing() {
         (r#"{"confirmed_at":89750"#, None),
         (r#"{"confirmed_at":-1}"#, None),
         (r#"{"confirmed_at":"89750"}"#, None),
-        // From before the agent's start, and from the future.
-        (r#"{"confirmed_at":80000}"#, None),
+        // From the future.
         (r#"{"confirmed_at":90001}"#, None),
         (r#"{"confirmed_at":18446744073709551615}"#, None),
         (offer, Some(89_750)),

@@ -49,6 +49,9 @@ pub(crate) async fn run(words: &[OsString]) -> io::Result<()> {
     let _signals = Forwarder::catch()?;
     #[cfg(target_os = "linux")]
     let adoption = nix::sys::prctl::set_child_subreaper(true);
+    // Otherwise `top` and systemd would call this process "exe".
+    #[cfg(target_os = "linux")]
+    let _ = nix::sys::prctl::set_name(c"foca-subreaper");
 
     let mut command = match launch_service(words) {
         Ok(command) => command,

@@ -17,8 +17,8 @@
 //!   although a successor is already waiting.
 //! * An heir is on probation. Peers replace a leader sooner if it is cut off before they know that
 //!   it leads (LEAD-4), so it stops its copy sooner too.
-//! * An heir that stalls loses the lease, and stops a copy that runs on it. A stall makes its agent
-//!   notice a partition later than probation allows for.
+//! * An heir that stalls before the end of its probation loses the lease, and stops its copy. Stalls
+//!   make its agent notice a partition later than probation allows for.
 
 use std::time::Duration;
 

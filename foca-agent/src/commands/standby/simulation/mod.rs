@@ -143,8 +143,7 @@ fn service_that_is_broken_everywhere_does_not_spin() {
     }
 }
 
-/// Stalls a host repeatedly, so that it notices a partition late. The election ignores stalls below
-/// 2 s, and probation those below 1 s.
+/// Stalls a host repeatedly, so that it notices a partition late. The election ignores stalls below 2 s.
 fn stutter(cluster: &mut Cluster, host: usize, length: u64, times: usize) {
     for _ in 0..times {
         cluster.inject(host, Fault::Stall(length));
@@ -203,6 +202,17 @@ fn heir_stalls_in_a_partition_before_it_leads() {
         };
         assert_eq!(overlaps(30, FIVE, schedule), [0; 0], "{stall_at} ms");
     }
+}
+
+/// Two copies run unless short stalls add up.
+#[test]
+#[ignore = "a long simulation"]
+fn heir_keeps_stalling_briefly_in_a_partition() {
+    let schedule = |cluster: &mut Cluster| {
+        cut_heir(cluster, 160..300, 3, FOREVER);
+        stutter(cluster, 1, 790, 10);
+    };
+    assert_eq!(overlaps(30, FIVE, schedule), [0; 0]);
 }
 
 #[test]
