@@ -6,8 +6,8 @@
 //!    *t* + [`LEASE`], because that needs an unbroken leadership of this length.
 //! 2. So once its copy has wholly ended, nothing runs until then. Only the wrapper that saw every
 //!    process end knows that, and it alone has the lease *t*.
-//! 3. It gives the lease once, to one process. A failed attempt may have arrived, so it never tries a
-//!    second heir. A delay only makes *t* earlier.
+//! 3. Its holder gives it once, to one process. A failed attempt may have arrived, so it never tries
+//!    a second heir. A delay only makes *t* earlier.
 //! 4. The heir runs under the deadlines of *t*, as the old copy would have, until its own leadership
 //!    is confirmed. If that happens within the lease, no other host can have finished its wait.
 //!
@@ -31,13 +31,13 @@ pub(super) const LEASE: Duration = Duration::from_secs(6);
 pub(super) enum Lease {
     /// This host's copy has ended. The host may pass the lease on, but not use it.
     Own { confirmed_at: Duration },
-    /// A peer's copy has ended. This host may use the lease, but not pass it on.
+    /// A peer's copy has ended. This host may use the lease, or pass it on if it exits first.
     Inherited { confirmed_at: Duration },
 }
 
 impl Lease {
-    pub(super) fn has_expired(self, now: Duration) -> bool {
+    pub(super) const fn confirmed_at(self) -> Duration {
         let (Self::Own { confirmed_at } | Self::Inherited { confirmed_at }) = self;
-        now >= confirmed_at + LEASE
+        confirmed_at
     }
 }

@@ -166,7 +166,7 @@ impl Wrapper {
     }
 
     async fn pass_lease(&mut self) {
-        if let Some(confirmed_at) = self.activation.take_own_lease()
+        if let Some(confirmed_at) = self.activation.take_lease()
             && self.processes.agent_responds()
         {
             let _ = self.election.pass_lease(&self.handle, confirmed_at).await;

@@ -82,6 +82,16 @@ fn rollout_in_the_worst_order_is_quick() {
 }
 
 #[test]
+fn heir_that_is_stopped_before_it_starts_passes_the_lease_on() {
+    assert_moves("lan", THREE, 0..5_000, 2, |cluster| {
+        for host in 0..3 {
+            cluster.inject(host, Fault::Stop(100));
+            cluster.run(1_200);
+        }
+    });
+}
+
+#[test]
 fn heir_is_next_in_line_and_not_the_oldest() {
     assert_moves("lan", THREE, 0..1_500, 2, |cluster| {
         cluster.inject(0, Fault::StepDown);
