@@ -28,28 +28,41 @@ pub(crate) struct AddressReport<I> {
     pub(crate) moved: Option<I>,
 }
 
-#[derive(Clone, Copy, Default, Eq, PartialEq)]
+#[derive(Clone, Copy, Eq, PartialEq)]
 enum Stage {
-    #[default]
     Tentative,
     /// A peer has reached this node, so the address becomes final if the next check confirms it.
     Reached,
     Final,
 }
 
-#[derive(Default)]
 pub(crate) struct AddressWatch {
     /// `None` if the address is not checked.
-    pub(crate) next_check: Option<Instant>,
+    next_check: Option<Instant>,
     is_due: bool,
     stage: Stage,
     /// The latest peer whose join request arrived at another address of this host.
-    pub(crate) redirected_peer: Option<SocketAddr>,
+    redirected_peer: Option<SocketAddr>,
     /// `None` until the host has had the address, which behind NAT it never does.
     is_assigned: Option<bool>,
 }
 
 impl AddressWatch {
+    /// Creates a watch. Without `first_check`, it never checks the address.
+    pub(crate) const fn new(first_check: Option<Instant>) -> Self {
+        Self {
+            next_check: first_check,
+            is_due: false,
+            stage: Stage::Tentative,
+            redirected_peer: None,
+            is_assigned: None,
+        }
+    }
+
+    pub(crate) const fn poll_timeout(&self) -> Option<Instant> {
+        self.next_check
+    }
+
     pub(crate) fn handle_timeout(&mut self, now: Instant, config: &Config) {
         if self.next_check.is_some_and(|due| due <= now) {
             let periods = if self.is_final() { FINAL_PERIODS } else { 1 };
@@ -80,6 +93,14 @@ impl AddressWatch {
         if proves_contact {
             self.stage = Stage::Reached;
         }
+    }
+
+    pub(crate) const fn on_redirected(&mut self, peer: Option<SocketAddr>) {
+        self.redirected_peer = peer;
+    }
+
+    pub(crate) const fn redirected_peer(&self) -> Option<SocketAddr> {
+        self.redirected_peer
     }
 
     /// Returns whether a check is due, once.

@@ -37,7 +37,7 @@ pub(crate) struct Announcer<I: Addressable, C, B> {
     joins: VecDeque<I::Addr>,
     /// Whether the node expects peers, and no verified one has sent it anything since it started
     /// or rejoined.
-    pub(super) awaits_contact: bool,
+    awaits_contact: bool,
     /// The first round of join requests from this time on warns about unresponsive seeds.
     warn_at: Option<Instant>,
     core: PhantomData<fn(C, B)>,
@@ -68,6 +68,16 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Announcer<I, C, B> {
             Status::Joined if self.awaits_contact => Status::Alone,
             status @ (Status::Alone | Status::Joined | Status::Left | Status::Defunct) => status,
         }
+    }
+
+    /// Records that a verified peer has reached this node, or that it has no seed but itself.
+    pub(crate) const fn stop_awaiting_contact(&mut self) {
+        self.awaits_contact = false;
+    }
+
+    /// Awaits contact again, because the known peers may all be gone by the time of a rejoin.
+    pub(crate) const fn on_left(&mut self, expects_peers: bool) {
+        self.awaits_contact = expects_peers;
     }
 
     pub(crate) fn add(&mut self, now: Instant, foca: &Foca<I, C, B>, addr: &I::Addr) {

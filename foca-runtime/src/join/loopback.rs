@@ -11,7 +11,7 @@ use crate::{Address as _, Addressable};
 pub(crate) struct LoopbackCheck {
     log: LogThrottle,
     /// Whether the driver should list the addresses of this host.
-    pub(crate) is_due: bool,
+    is_due: bool,
     /// The addresses of this host, if they have been listed.
     host_ips: Option<Vec<IpAddr>>,
 }
@@ -21,6 +21,11 @@ impl LoopbackCheck {
     pub(crate) fn on_contact<I: Addressable>(&mut self, now: Instant, own: &I, addr: &I::Addr) {
         // Listing the interfaces takes system calls, so skip it while the log is throttled.
         self.is_due |= now >= self.log.window_end() && beyond_loopback(own, addr).is_some();
+    }
+
+    /// Returns whether a check is due, once.
+    pub(crate) fn poll_check(&mut self) -> bool {
+        std::mem::take(&mut self.is_due)
     }
 
     /// Warns if the node's loopback address cuts it off from a seed or peer at one of `addrs`.

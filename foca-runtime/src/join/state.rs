@@ -24,11 +24,15 @@ pub(crate) struct Join<I: Addressable, C, B> {
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
-    pub(crate) fn new(announcer: Announcer<I, C, B>, progress: JoinProgress) -> Self {
+    pub(crate) fn new(
+        announcer: Announcer<I, C, B>,
+        progress: JoinProgress,
+        address_watch: AddressWatch,
+    ) -> Self {
         Self {
             announcer,
             progress,
-            address_watch: AddressWatch::default(),
+            address_watch,
             redirect_log: RedirectLog::new(),
             has_newcomer_feed: false,
         }
@@ -51,10 +55,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
         if let Some(evidence) = evidence {
             let proves_contact =
                 is_from_member && !evidence.is_unverified && !evidence.may_be_replayed;
-            self.announcer.awaits_contact &= !proves_contact;
+            if proves_contact {
+                self.announcer.stop_awaiting_contact();
+            }
             self.address_watch.on_accepted(proves_contact);
             if let Some(JoinSignal::Misaddressed { from, .. }) = &signal {
-                self.address_watch.redirected_peer = from.addr().to_socket_addr();
+                self.address_watch
+                    .on_redirected(from.addr().to_socket_addr());
             }
             if evidence.has_same_members {
                 self.progress.on_agreed(now);
@@ -113,7 +120,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
             JoinSignal::Looped { to } => {
                 let is_only_seed = announcer.on_own_alias(foca, &to);
                 if is_only_seed {
-                    announcer.awaits_contact = false;
+                    announcer.stop_awaiting_contact();
                     self.progress.forget_seeds(now);
                 }
             }
@@ -124,8 +131,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
     /// Passes the node's status on to the seed schedule and the join progress.
     pub(crate) fn sync_status(&mut self, now: Instant, foca: &mut Foca<I, C, B>) {
         if matches!(foca.status(), Status::Left | Status::Defunct) {
-            // After a rejoin, the previously known peers may all be gone.
-            self.announcer.awaits_contact = self.progress.expects_peers();
+            self.announcer.on_left(self.progress.expects_peers());
         }
         let status = self.announcer.status(foca);
         self.progress.observe(now, status);

@@ -36,8 +36,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
         let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
         let wall_clock = config.random_seed.is_none().then_some(SystemTime::now as _);
-        let mut joining = config.take_join(now, random_seed);
-        joining.address_watch.next_check = config.address_probe.is_some().then_some(now);
+        let joining = config.take_join(now, random_seed);
 
         let (envelope, encryption) = config.envelope_config.build(now)?;
         let setup = Setup {

@@ -328,7 +328,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             self.meta().and_then(|meta| meta.poll_timeout()),
             self.joining.announcer.schedule.poll_timeout(),
             self.joining.progress.poll_timeout(),
-            self.joining.address_watch.next_check,
+            self.joining.address_watch.poll_timeout(),
             self.diagnostics.poll_timeout(&self.extension),
         ];
         deadlines.into_iter().flatten().min()

@@ -86,7 +86,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
         // Until a name resolves the address is a guess, which a redirect would make final. So the
         // peer stands in for the seeds.
-        let peer = self.joining.address_watch.redirected_peer;
+        let peer = self.joining.address_watch.redirected_peer();
         let is_loopback = |seed: &SocketAddr| seed.ip().to_canonical().is_loopback();
         if schedule.unresolved().next().is_some() && targets.iter().all(is_loopback) {
             targets.extend(peer);
@@ -116,7 +116,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Returns whether [`handle_host_ips`](Self::handle_host_ips) is due, once.
     pub(crate) fn poll_host_ips(&mut self) -> bool {
-        std::mem::take(&mut self.joining.announcer.loopback.is_due)
+        self.joining.announcer.loopback.poll_check()
     }
 
     /// Warns if this node is on loopback, and a seed or peer has none of this host's addresses.
@@ -154,6 +154,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::join::address_watch::AddressWatch;
     use crate::{Config, NodeConfig, NodeId, PostcardCodec};
 
     fn id(host: u8) -> NodeId {
@@ -173,7 +174,7 @@ mod tests {
             .seed_names(names.iter().copied());
         let mut node = Node::new(config.random_seed(host.into()), Instant::ZERO).unwrap();
         node.handle_timeout(Instant::ZERO);
-        node.joining.address_watch.next_check = Some(Instant::ZERO);
+        node.joining.address_watch = AddressWatch::new(Some(Instant::ZERO));
         node
     }
 
@@ -252,7 +253,7 @@ mod tests {
                 let node = NodeConfig::new(id(1), PostcardCodec).config(config.clone());
                 let mut now = Instant::ZERO;
                 let mut node = Node::new(node.seeds(seeds).random_seed(1), now).unwrap();
-                node.joining.address_watch.next_check = Some(now);
+                node.joining.address_watch = AddressWatch::new(Some(now));
                 let mut socket: Vec<Vec<u8>> = Vec::new();
 
                 for host in [2, 1, 2, 1, 3, 1, 2, 3] {
