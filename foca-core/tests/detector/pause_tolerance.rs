@@ -167,8 +167,7 @@ fn killed_process_is_detected_as_fast_as_without_tolerance() {
 /// Rule: SUS-14
 #[test]
 fn failed_host_is_detected_later_by_the_tolerance() {
-    let mut plain_max = Duration::ZERO;
-    let mut tolerant_max = Duration::ZERO;
+    let mut delayed = Vec::new();
     // Loss can pass for an outage, whose extra rounds are part of the tolerance (CHK-12).
     let impatient = Config::lan().with(|settings| settings.detector.patience = false);
     let impatient = impatient.expect("valid config");
@@ -179,14 +178,16 @@ fn failed_host_is_detected_later_by_the_tolerance() {
             case.detection(&mut network)
         });
         assert_eq!(tolerant.start, plain.start + TOLERANCE, "{case:?}");
-        plain_max = plain_max.max(plain.end);
-        tolerant_max = tolerant_max.max(tolerant.end);
+
+        // A lost `Down` costs a few gossip rounds, but never another suspicion or tolerance.
+        let delay = tolerant.end.saturating_sub(plain.end + TOLERANCE);
+        assert!(delay <= impatient.probe_period, "{case:?}: {delay:?}");
+        if !delay.is_zero() {
+            delayed.push((case, delay));
+        }
     }
-    // The `Down` takes other random paths in each run, so compare the slowest runs.
-    assert!(
-        tolerant_max <= plain_max + TOLERANCE,
-        "{tolerant_max:?}, {plain_max:?}"
-    );
+    // The `Down` takes other random paths in each run, so either run of a pair can be the slower.
+    assert!(delayed.len() <= cases().count() / 3, "{delayed:?}");
 }
 
 /// Rule: SUS-15

@@ -259,13 +259,19 @@ fn suspected_relays_are_used_last() {
 /// Rule: PROBE-5
 #[test]
 fn search_for_relays_is_bounded() {
-    // Only one of about 300 members is not suspect, and the 67 draws do not always find it.
+    // Only one of 300 members is not suspect, so 67 draws find it in 45 ± 6 of 200 runs.
     for config in both_wires() {
-        let found = (280..300).filter(|others| {
-            let mut fixture = Fixture::new(&config, *others);
+        let found = (0..200).filter(|seed| {
+            let mut fixture = Fixture {
+                node: support::node(id(0), config.clone(), *seed),
+                now: Instant::ZERO,
+            };
+            fixture
+                .node
+                .restore(fixture.now, (1..=300).map(|n| Member::alive(id(n))));
             let (target, _) = fixture.next_probe();
             let alive = if target == 1 { 2 } else { 1 };
-            let suspected = (1..=*others).filter(|n| *n != alive);
+            let suspected = (1..=300).filter(|n| *n != alive);
             let records: Vec<_> = suspected.map(|n| member(n, 0, State::Suspect)).collect();
             for part in records.chunks(20) {
                 assert_eq!(fixture.deliver_with(alive, Message::Gossip, part), Ok(()));
@@ -274,7 +280,8 @@ fn search_for_relays_is_bounded() {
             assert_eq!(relays.len(), 3);
             relays.contains(&alive)
         });
-        assert!((1..15).contains(&found.count()));
+        let found = found.count();
+        assert!((15..75).contains(&found), "{found}");
     }
 }
 

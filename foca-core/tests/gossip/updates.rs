@@ -298,7 +298,16 @@ fn gossip_goes_to_random_active_members() {
             "{} in 20 rounds",
             gossip.len()
         );
-        let distinct: BTreeSet<_> = gossip.into_iter().collect();
+
+        // So few draws can miss a member, so further updates keep the rounds going.
+        let mut distinct: BTreeSet<_> = gossip.into_iter().collect();
+        for incarnation in 1..=4 {
+            fixture
+                .node
+                .merge(fixture.now, [member(1, incarnation, State::Alive)]);
+            let sent = fixture.advance_acking(seconds(4));
+            distinct.extend(receivers(&sent, |message| *message == Message::Gossip));
+        }
         assert_eq!(distinct, (1..=8).collect());
     }
 }

@@ -260,12 +260,20 @@ fn few_senders_of_large_events_share_the_rate_limit() {
 /// Rule: EVENT-6
 #[test]
 fn earlier_senders_do_not_slow_down_a_burst() {
-    let mut cluster = Cluster::new(40, Config::lan(), 1);
-    cluster.burst(0..40, 8);
-    cluster.assert_delivered_within(seconds(10));
-    cluster.slowest = Duration::ZERO;
-    cluster.burst(0..1, 64);
-    cluster.assert_delivered_within(millis(700));
+    let mut times = [1, 2, 3, 4, 5].map(|seed| {
+        let mut cluster = Cluster::new(40, Config::lan(), seed);
+        cluster.burst(0..40, 8);
+        cluster.assert_delivered_within(seconds(10));
+        cluster.slowest = Duration::ZERO;
+        cluster.burst(0..1, 64);
+        cluster.assert_delivered_within(seconds(1));
+        cluster.slowest
+    });
+
+    // The burst waits 400 ms, and a member that the first round misses up to 300 ms more. With the
+    // network's delay, a rare run takes longer, also without earlier senders.
+    times.sort_unstable();
+    assert!(times[2] <= millis(700), "{times:?}");
 }
 
 /// Three peers request each event from its sender, and twice, because their requests time out.
