@@ -2,6 +2,7 @@
 
 mod added_seeds;
 mod conflict;
+mod late_seeds;
 mod messages;
 mod newcomers;
 mod ready;
