@@ -54,6 +54,12 @@ OUTAGE_PERIODS: dict[str, list[float]] = {
     "thrashing": [3, 4.5],
     "stalls-in-turn": [3, 4],
 }
+# These faults end just within the extra time for late members, or within the pause tolerance. Twice
+# as long, they exceed it.
+STRETCHABLE = ["pause", "blackouts", "bufferbloat", *STALLS]
+JOIN_TIMEOUT_MS = 10_000
+# These surround the last call at 9 s, the join timeout, and the lead of a lone host at 12 s.
+SEED_DELAYS_MS = [9_300, 13_000, 8_000, 9_900, 11_000, 4_000, 20_000, 30_000]
 
 
 @dataclass(frozen=True)
@@ -80,6 +86,8 @@ class Case:
     user_events_per_period: float
     pause_tolerance_periods: int
     firewall: str | None = None
+    stretch: int = 1
+    seed_delay_ms: int = 0
 
     @property
     def has_good_links(self) -> bool:
@@ -95,6 +103,10 @@ class Case:
     def has_healthy_majority(self) -> bool:
         is_minority = self.event != "stalls-in-turn" and 2 * self.affected < self.agents
         return self.is_good_lan and is_minority
+
+    @property
+    def has_long_turns(self) -> bool:
+        return self.event == "stalls-in-turn" and self.stretch > 1
 
     @property
     def is_far(self) -> bool:
@@ -168,13 +180,24 @@ RULES = [
     # This allows for each of six candidates to be replaced once, after a stall of four periods.
     Rule(
         "ticks_lost",
-        lambda case: case.is_good_lan and case.event in STALLS,
+        lambda case: case.is_good_lan and case.event in STALLS and not case.has_long_turns,
         25,
         "stalls must not keep losing jobs",
     ),
+    # The same for eight periods. Without a tolerance, one leader after another is declared down.
+    Rule(
+        "ticks_lost",
+        lambda case: case.is_good_lan and case.has_long_turns and case.pause_tolerance_periods > 0,
+        49,
+        "long stalls must not keep losing jobs",
+    ),
     Rule(
         "ticks_repeated",
-        lambda case: case.has_good_links and case.event in [*STALLS, "late-seed"],
+        lambda case: (
+            case.has_good_links
+            and case.event in [*STALLS, "late-seed"]
+            and case.seed_delay_ms < JOIN_TIMEOUT_MS
+        ),
         0,
         "a stall, or a seed that appears within the join timeout, must not repeat a job",
     ),
@@ -187,32 +210,7 @@ RULES = [
     ),
 ]
 
-TRADE_OFFS = [
-    TradeOff(
-        "6c314f33",
-        ["seconds_with_incomplete_views", "seconds_with_incomplete_tags", "seconds_without_leader"],
-        lambda case: case.event in ("power-off", "pause", "partition") and case.affected > 1,
-        lambda case: Margin(1, 3 * PROBE_PERIOD_MS[case.preset] / 1_000),
-        "hosts that fall silent together are declared down up to three probe periods later",
-    ),
-    TradeOff(
-        "50b728da",
-        ["user_event_seconds_median", "user_event_seconds_p99"],
-        # That release pushed an event only after five seconds without another.
-        lambda case: 0 < case.user_events_per_period <= 1,
-        lambda case: Margin(3, PROBE_PERIOD_MS[case.preset] / 10_000),
-        "an event is always pulled, in three trips per hop, so that a stall cannot hide its age",
-    ),
-    TradeOff(
-        "50b728da",
-        ["seconds_with_unready_agents"],
-        lambda case: (
-            case.event == "late-seed" and case.joins_through_device and case.members_max > 0
-        ),
-        lambda case: Margin(1, 6 * PROBE_PERIOD_MS[case.preset] / 1_000),
-        "a host finishes its slow join through a full device, instead of being ready alone",
-    ),
-]
+TRADE_OFFS: list[TradeOff] = []
 
 # docs/PERFORMANCE.md states these under "Sizing", and examples/firmware/README.md the last.
 LIMITS = [
@@ -331,7 +329,12 @@ def draw(number: int, agents: int | None) -> Case:
         "join": [case, blocked, fetching],
         "nothing": [blocked, blocked, busy, busy],
     }
-    return pick([case, *variants.get(event, [])])
+    case = pick([case, *variants.get(event, [])])
+
+    if event == "late-seed":
+        turn = number // len(EVENTS)
+        return replace(case, seed_delay_ms=SEED_DELAYS_MS[turn % len(SEED_DELAYS_MS)])
+    return replace(case, stretch=pick([1, 1, 2]) if event in STRETCHABLE else 1)
 
 
 def output(*command: str | Path) -> str:

@@ -12,7 +12,7 @@ use serde::Deserialize;
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Event {
     Join,
-    /// The affected hosts start, but reach their seed only after [`SEED_DELAY`].
+    /// The affected hosts start, but reach their seed only after `seed_delay_ms`.
     LateSeed,
     /// All agents start within a few seconds, and each has all as its seeds.
     ColdStart,
@@ -68,9 +68,6 @@ const THRASHING_GAP: f64 = 1.15;
 /// Probe periods between the end of one candidate's stall and the start of the next one's.
 const TURN_GAP: f64 = 3.85;
 
-/// It is within the default join timeout.
-const SEED_DELAY: Duration = Duration::from_secs(8);
-
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Preset {
@@ -108,6 +105,9 @@ pub(crate) struct Case {
     pub(crate) downlink_kbit: u32,
     firewall: Option<Firewall>,
     outage_periods: f64,
+    /// Multiplies the length of each pause, stall and blackout, and the delay of a bloated link.
+    pub(crate) stretch: u32,
+    seed_delay_ms: u64,
     pause_tolerance_periods: u32,
     /// How late all timers fire, in percent of the probe period.
     timer_delay_percent: u32,
@@ -208,7 +208,7 @@ impl Case {
         } else if is_repeated || self.firewall.is_some() {
             self.probe_period() * UNSTEADY_PERIODS
         } else if self.event == Event::LateSeed {
-            SEED_DELAY
+            Duration::from_millis(self.seed_delay_ms)
         } else {
             self.probe_period().mul_f64(self.outage_periods)
         }
@@ -240,15 +240,17 @@ impl Case {
         }
 
         let periods = time.div_duration_f64(self.probe_period());
+        let stretch = f64::from(self.stretch);
+        let blackout = (2.0 + (periods / 30.0).floor()) * stretch;
         let is_cut = match self.event {
-            Event::Blackouts => (10.0..12.0 + (periods / 30.0).floor()).contains(&(periods % 30.0)),
+            Event::Blackouts => (10.0..10.0 + blackout).contains(&(periods % 30.0)),
             Event::Blip => periods < self.outage_periods,
             Event::LateSeed => true,
             _ => false,
         };
         if self.event == Event::Bufferbloat {
             // A queue fills and drains no faster than time passes, so it reorders nothing.
-            let swing = 1.0 + (periods % 20.0 - 10.0).abs() / 5.0;
+            let swing = (1.0 + (periods % 20.0 - 10.0).abs() / 5.0) * stretch;
             let to_edge = periods.min(f64::from(UNSTEADY_PERIODS) - periods);
             let delay = self.probe_period().mul_f64(swing.min(to_edge));
             up.latency = *up.latency.start() + delay..=*up.latency.end() + delay;
@@ -262,7 +264,7 @@ impl Case {
     /// Returns the hosts that are stalled, at a time after the start of the event.
     pub(crate) fn stalled_at(&self, time: Duration) -> Vec<u16> {
         let periods = time.div_duration_f64(self.probe_period());
-        let outage = self.outage_periods;
+        let outage = self.outage_periods * f64::from(self.stretch);
         let (hosts, length, cycle) = match self.event {
             Event::Stalls => {
                 let share = [0.5, 0.75, 1.0][(periods / STALL_CYCLE) as usize % 3];

@@ -89,7 +89,7 @@ fn interrupt(cluster: &mut Cluster, case: &Case) {
         }
         Event::Pause => {
             affected.for_each(|host| cluster.network.pause(&addr(host)));
-            case.settling_time() / 4
+            case.settling_time() / 4 * case.stretch
         }
         Event::Partition => {
             let side = addr(affected.start)..addr(affected.end);
