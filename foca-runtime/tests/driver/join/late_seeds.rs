@@ -115,7 +115,7 @@ fn requests(
         node.handle_timeout(now);
         for name in node.poll_lookup().unwrap_or_default() {
             let found = (time >= delay).then(|| vec![Net::addr(0)]);
-            node.handle_lookup(now, &name, found.ok_or(ErrorKind::NotFound.into()));
+            node.handle_lookup(now, &name, found.ok_or_else(|| ErrorKind::NotFound.into()));
         }
         while node.poll_transmit(now, &mut [0; 1_500]).is_some() {
             times.push(time);
