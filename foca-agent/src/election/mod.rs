@@ -131,7 +131,8 @@ impl Election {
             return None;
         }
 
-        // In a quick rollout, the handover delay hides the first in line. That is usually the oldest.
+        // In a quick rollout, the handover delay hides the first in line. That is usually the
+        // oldest.
         let first = handle.election(is_rival).quorum(self.quorum).leader();
         first.or_else(|| rivals.into_iter().min_by_key(|it| it.id.generation()))
     }

@@ -37,10 +37,11 @@ impl Process {
     }
 }
 
-/// Returns whether `/proc` lists children, and belongs to our PID namespace. The IDs of another mean
-/// nothing here.
+/// Returns whether `/proc` lists children, and belongs to our PID namespace. The IDs of another
+/// mean nothing here.
 pub(crate) fn is_usable() -> bool {
-    // `NSpid` has an ID for each namespace from that of `/proc` down to ours. Not all kernels have it.
+    // `NSpid` has an ID for each namespace from that of `/proc` down to ours. Not all kernels have
+    // it.
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let field = |name| status.lines().find_map(|line| line.strip_prefix(name));
     let ids = field("NSpid:").or_else(|| field("Pid:"));

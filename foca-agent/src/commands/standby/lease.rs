@@ -6,10 +6,11 @@
 //!    *t* + [`LEASE`], because that needs an unbroken leadership of this length.
 //! 2. So once its copy has wholly ended, nothing runs until then. Only the wrapper that saw every
 //!    process end knows that, and it alone has the lease *t*.
-//! 3. Its holder gives it once, to one process. A failed attempt may have arrived, so it never tries
-//!    a second heir. A delay only makes *t* earlier.
-//! 4. The heir runs under the deadlines of *t*, as the old copy would have, until its own leadership
-//!    is confirmed. If that happens within the lease, no other host can have finished its wait.
+//! 3. Its holder gives it once, to one process. A failed attempt may have arrived, so it never
+//!    tries a second heir. A delay only makes *t* earlier.
+//! 4. The heir runs under the deadlines of *t*, as the old copy would have, until its own
+//!    leadership is confirmed. If that happens within the lease, no other host can have finished
+//!    its wait.
 //!
 //! Two agents can briefly lead at once, which the usual wait hides. Three rules replace it there:
 //!
@@ -17,8 +18,8 @@
 //!   although a successor is already waiting.
 //! * An heir is on probation. Peers replace a leader sooner if it is cut off before they know that
 //!   it leads (LEAD-4), so it stops its copy sooner too.
-//! * An heir that stalls before the end of its probation loses the lease, and stops its copy. Stalls
-//!   make its agent notice a partition later than probation allows for.
+//! * An heir that stalls before the end of its probation loses the lease, and stops its copy.
+//!   Stalls make its agent notice a partition later than probation allows for.
 
 use std::time::Duration;
 

@@ -153,7 +153,8 @@ fn service_that_is_broken_everywhere_does_not_spin() {
     }
 }
 
-/// Stalls a host repeatedly, so that it notices a partition late. The election ignores stalls below 2 s.
+/// Stalls a host repeatedly, so that it notices a partition late. The election ignores stalls below
+/// 2 s.
 fn stutter(cluster: &mut Cluster, host: usize, length: u64, times: usize) {
     for _ in 0..times {
         cluster.inject(host, Fault::Stall(length));
