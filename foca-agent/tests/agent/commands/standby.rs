@@ -215,14 +215,14 @@ fn config_of_the_recipe_is_valid_except_as_that_of_the_host() {
         return;
     }
     crate::support::namespace::run(
-        "mount -t tmpfs none /etc && mount -t tmpfs none /run && mkdir /etc/foca /run/beat",
+        "mount -t tmpfs none /etc && mount -t tmpfs none /run && mkdir /etc/foca /run/worker",
     );
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/RECIPES.md");
     let page = fs::read_to_string(page).expect("a page");
-    let (_, rest) = page.split_once("beat.toml`:\n\n```toml").expect("a file");
+    let (_, rest) = page.split_once("worker.toml`:\n\n```toml").expect("a file");
     let (config, _) = rest.split_once("```").expect("a closing fence");
 
-    for (name, code, text) in [("beat", 0, "quorum"), ("agent", 2, "its own port")] {
+    for (name, code, text) in [("worker", 0, "quorum"), ("agent", 2, "its own port")] {
         let path = format!("/etc/foca/{name}.toml");
         fs::write(&path, config).expect("a file");
         let (actual, log) =
