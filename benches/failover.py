@@ -327,7 +327,8 @@ def main() -> None:
     samples = run_trials(args, lateness)
 
     columns = " | ".join(PROGRAMS)
-    print(f"| seconds, median (worst) | none: {columns} | two: {columns} |\n|---|{'---:|' * 6}")
+    print(f"| seconds, median (worst) | no copy: {columns} | two copies: {columns} |")
+    print(f"|---|{'---:|' * 6}")
     for row, fault in FAULTS.items():
         outcomes = [samples[row, program] for program in PROGRAMS]
         cells = [format_cell([run.none for run in runs]) for runs in outcomes]

@@ -5,7 +5,9 @@
     cargo build --release -p benches --bin stack-node
     benches/stack.py
     benches/stack.py --only join,memory --members 1000 --runs 3
-    benches/stack.py --only crash,failover,silent,idle --agent-flags='--profile fast'
+    benches/stack.py --only crash,failover,silent,idle --programs ours \\
+        --agent-flags='--profile fast'
+    benches/stack.py --only loss --loss 40 --runs 3
 
 It needs Linux and nft, and moves itself into a new network namespace. Samples go to stderr.
 """
@@ -25,13 +27,14 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 from harness import (
     FIRST_PORT,
     ROOT,
     SEEDS,
     TIMEOUT_SECONDS,
+    Agent,
     Args,
     Cluster,
     FocaAgent,
@@ -58,8 +61,11 @@ from harness import (
 LOAD_SEED = "127.1.0.1:7000"
 REAL_ADDR = f"127.0.0.1:{FIRST_PORT}"
 SIMULATED_MEMBERS_MAX = 1000
-PAUSED_AGENTS_MAX = 20
-PAUSE_TOLERANCE = "--pause-tolerance=10s"
+PAUSED_AGENTS_MAX = 10
+# What the clusters of real agents run. `tolerant` is ours, and waits about as long as serf does
+# for a silent host.
+PROGRAMS = ["ours", "tolerant", "serf"]
+PAUSE_TOLERANCE = "--pause-tolerance=5s"
 
 Process = subprocess.Popen[bytes]
 
@@ -240,12 +246,26 @@ def query(args: Args) -> Samples:
 # Clusters of real agents. A trial takes a running cluster, and leaves it complete.
 
 
-def compare_with_serf(args: Args, label: str, trial: Callable[[Cluster], float]) -> Samples:
-    for seconds in run_trials(args, "foca", args.agent_flags, trial):
-        yield f"{label} is known to all of {args.agents} agents, s", seconds
-    if args.serf != "none":
-        for seconds in run_trials(args, "serf", [], trial):
-            yield f"{label} is known to all of {args.agents} serf agents, s", seconds
+def programs(args: Args) -> list[tuple[str, list[str]]]:
+    """Return the programs to compare, each with its flags."""
+    flags = {"ours": args.agent_flags, "tolerant": [*args.agent_flags, PAUSE_TOLERANCE], "serf": []}
+    return [(program, flags[program]) for program in args.programs]
+
+
+def compare(args: Args, label: str, trial: Callable[[Cluster], float]) -> Samples:
+    for program, flags in programs(args):
+        for seconds in run_trials(args, program, flags, trial):
+            yield f"{program}: {label} is known to all of {args.agents} agents, s", seconds
+
+
+def declared_down(offsets: dict[Agent, int]) -> set[int]:
+    """Return the ports of the members that any peer has declared down since these log offsets."""
+    events = (event for agent, offset in offsets.items() for event in agent.events(offset))
+    return {event.port for event in events if event.state == "down"}
+
+
+def lists_none_down(agent: Agent) -> bool:
+    return "down" not in {event.port: event.state for event in agent.events(0)}.values()
 
 
 def time_until_all(args: Args, peers: Cluster, start: float, seen_at: Callable) -> float:
@@ -265,7 +285,7 @@ def restart(args: Args) -> Samples:
         victim.start()
         return time_until_all(args, peers, start, lambda peer: peer.saw_restart(victim, start))
 
-    return compare_with_serf(args, "a restart", trial)
+    return compare(args, "a restart", trial)
 
 
 def tags(args: Args) -> Samples:
@@ -275,37 +295,45 @@ def tags(args: Args) -> Samples:
         owner.set_tag(f"version={start}")
         return time_until_all(args, peers, start, lambda peer: peer.saw_tags(owner, start))
 
-    return compare_with_serf(args, "a tag change", trial)
+    return compare(args, "a tag change", trial)
 
 
 def crash(args: Args) -> Samples:
-    return compare_with_serf(args, "`kill -9`", crash_trial)
+    return compare(args, "`kill -9`", crash_trial)
 
 
 def pause(args: Args) -> Samples:
-    count = min(PAUSED_AGENTS_MAX, args.agents // 2)
-    label = f"{count} agents pause for {args.pause:g} s"
+    def is_declared_down(agents: Cluster, victim: Agent) -> bool:
+        time.sleep(args.settle * random.uniform(0, 0.3))
+        offsets = log_offsets(agents)
+        for number, delay in [(signal.SIGSTOP, args.pause), (signal.SIGCONT, args.settle)]:
+            victim.process.send_signal(number)
+            time.sleep(delay)
+        wait_until(lambda: all(map(lists_none_down, agents)))
+        return victim.port in declared_down(offsets)
 
-    def declared_down(flags: list[str]) -> int:
-        with cluster(args, "foca", flags) as agents:
-            victims = random.sample(agents, count)
-            offsets = log_offsets(agents)
-            for number, delay in [(signal.SIGSTOP, args.pause), (signal.SIGCONT, 2 * args.settle)]:
-                for victim in victims:
-                    victim.process.send_signal(number)
-                time.sleep(delay)
-            events = [event for agent, offset in offsets.items() for event in agent.events(offset)]
-            down = {event.port for event in events if event.state == "down"}
-            return sum(victim.port in down for victim in victims)
+    # Each victim pauses once and alone, because ours gives more time to members that were recently
+    # late or fall silent together.
+    count = min(PAUSED_AGENTS_MAX, args.agents)
+    for program, flags in programs(args):
+        with cluster(args, program, flags) as agents:
+            down = sum(is_declared_down(agents, victim) for victim in random.sample(agents, count))
+        yield f"{program}: declared down, of {count} that pause for {args.pause:g} s", down
 
-    yield f"{label}: declared down", declared_down(args.agent_flags)
-    if b"--pause-tolerance" not in subprocess.check_output([args.agent, "run", "--help"]):
-        print("this agent has no --pause-tolerance", file=sys.stderr)
-        return
-    flags = [*args.agent_flags, PAUSE_TOLERANCE]
-    yield f"{label}, with `{PAUSE_TOLERANCE}`: declared down", declared_down(flags)
-    for seconds in run_trials(args, "foca", flags, crash_trial):
-        yield f"`kill -9` is known to all, with `{PAUSE_TOLERANCE}`, s", seconds
+
+def loss(args: Args) -> Samples:
+    packets = f"meta l4proto {{ udp, tcp }} numgen random mod 100 < {args.loss}"
+    for program, flags in programs(args):
+        for _ in range(args.runs):
+            # A new cluster, so that no run starts with timeouts that an earlier one has raised.
+            with cluster(args, program, flags) as agents, dropping(packets):
+                offsets, before = log_offsets(agents), loopback_traffic().bytes
+                time.sleep(args.loss_seconds)
+                sent = loopback_traffic().bytes - before
+                down = declared_down(offsets)
+            label = f"{program}: {args.loss} % loss for {args.loss_seconds:g} s"
+            yield f"{label}, members declared down", len(down)
+            yield f"{label}, bytes/s sent per member", sent / args.loss_seconds / args.agents
 
 
 def silent(args: Args) -> Samples:
@@ -325,23 +353,24 @@ def silent(args: Args) -> Samples:
         )
         return seconds
 
-    for seconds in run_trials(args, "foca", args.agent_flags, trial):
-        yield f"a silent host is known to all of {args.agents} agents, s", seconds
+    return compare(args, "a silent host", trial)
 
 
 def idle(args: Args) -> Samples:
-    def counters() -> tuple[float, float, int]:
+    def counters(agents: Cluster) -> tuple[float, float, int]:
         spent = sum(cpu_seconds(agent.process) for agent in agents)
         return time.monotonic(), spent, loopback_traffic().bytes
 
-    with cluster(args, "foca", args.agent_flags) as agents:
-        for _ in range(args.runs):
-            before = counters()
-            time.sleep(args.seconds)
-            elapsed, cpu, sent = (new - old for old, new in zip(before, counters(), strict=True))
-            label = f"an idle agent among {args.agents}"
-            yield f"{label}, kB/s sent with IP headers", sent / elapsed / len(agents) / 1000
-            yield f"{label}, % of a core", cpu / elapsed / len(agents) * 100
+    for program, flags in programs(args):
+        with cluster(args, program, flags) as agents:
+            for _ in range(args.runs):
+                before = counters(agents)
+                time.sleep(args.seconds)
+                after = counters(agents)
+                elapsed, cpu, sent = (new - old for old, new in zip(before, after, strict=True))
+                label = f"{program}: an idle agent among {args.agents}"
+                yield f"{label}, bytes/s sent", sent / elapsed / len(agents)
+                yield f"{label}, % of a core", cpu / elapsed / len(agents) * 100
 
 
 def failover(args: Args) -> Samples:
@@ -391,15 +420,22 @@ def failover(args: Args) -> Samples:
 DEFAULT_SCENARIOS = [cold_start, join, memory, cpu, files, ring, query, restart, tags, crash, pause]
 SCENARIOS = {
     scenario.__name__.replace("_", "-"): scenario
-    for scenario in [*DEFAULT_SCENARIOS, failover, silent, idle]
+    for scenario in [*DEFAULT_SCENARIOS, failover, silent, idle, loss]
 }
+# The scenarios that run each of `--programs`. The others need `stack-node`.
+COMPARISONS = {"restart", "tags", "crash", "pause", "silent", "idle", "loss"}
 
 
-def scenario_names(text: str) -> list[str]:
-    names = text.split(",")
-    if unknown := [name for name in names if name not in SCENARIOS]:
-        raise argparse.ArgumentTypeError(f"{unknown[0]} is not one of {', '.join(SCENARIOS)}")
-    return names
+def some_of(choices: Collection[str]) -> Callable[[str], list[str]]:
+    """Return a parser for a list of these choices, separated by commas."""
+
+    def parse(text: str) -> list[str]:
+        names = text.split(",")
+        if unknown := [name for name in names if name not in choices]:
+            raise argparse.ArgumentTypeError(f"{unknown[0]} is not one of {', '.join(choices)}")
+        return names
+
+    return parse
 
 
 def parse_args() -> Args:
@@ -409,7 +445,8 @@ def parse_args() -> Args:
         parser.add_argument(flag, type=kind, default=default, help=f"{text} [%(default)s]")
 
     default = ",".join(name for name in SCENARIOS if SCENARIOS[name] in DEFAULT_SCENARIOS)
-    add("--only", scenario_names, default, f"some of {', '.join(SCENARIOS)}, separated by commas")
+    add("--only", some_of(SCENARIOS), default, f"some of {','.join(SCENARIOS)}")
+    add("--programs", some_of(PROGRAMS), ",".join(PROGRAMS), f"tolerant has {PAUSE_TOLERANCE}")
     add("--runs", int, 5, "samples per row")
     add("--members", int, 10000, f"generated members; at most {SIMULATED_MEMBERS_MAX} simulated")
     add("--agents", int, 50, "size of the clusters of real agents")
@@ -417,15 +454,25 @@ def parse_args() -> Args:
     add("--downtime", float, 1, "seconds from graceful leave to return; 0: no leave")
     add("--seconds", float, 15, "duration of one CPU sample")
     add("--settle", float, 3, "seconds before a measurement")
-    add("--pause", float, 8, "seconds for which agents are paused")
+    add("--pause", float, 4, "seconds for which agents are paused")
+    add("--loss", int, 25, "percentage of packets that `loss` drops")
+    add("--loss-seconds", float, 120, "duration of one sample of `loss`")
     add("--agent-flags", shlex.split, "", "more flags, as in --agent-flags='--profile wan'")
     add("--node", str, str(ROOT / "target/release/stack-node"), "stack-node binary")
     add("--serf", str, "serf", "serf binary, or none")
     args = parser.parse_args()
     if min(args.members, args.agents) < 3 or args.runs < 1:
         parser.error("--members and --agents must be at least 3, and --runs at least 1")
-    uses_serf = args.serf != "none" and {"restart", "tags", "crash"} & set(args.only)
-    require(parser, args.agent, args.node, *([args.serf] if uses_serf else []))
+    if not 0 < args.loss < 100 or args.loss_seconds <= 0:
+        parser.error("--loss must be from 1 to 99, and --loss-seconds positive")
+
+    if args.serf == "none":
+        args.programs = [program for program in args.programs if program != "serf"]
+    require(parser, args.agent)
+    if set(args.only) - COMPARISONS:
+        require(parser, args.node)
+    if "serf" in args.programs and set(args.only) & COMPARISONS:
+        require(parser, args.serf)
     return args
 
 
