@@ -127,6 +127,8 @@ impl<I: Identity> Meta<I> {
 
     /// Broadcasts an event to all current members, including this node.
     ///
+    /// The size limit assumes that no peer's [`Identity`] is longer than ours.
+    ///
     /// # Errors
     ///
     /// See [`EventError`]. Nothing is sent on error.

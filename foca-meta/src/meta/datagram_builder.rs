@@ -215,7 +215,9 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         let item = self.store.get(key)?;
         if let Some(age) = item.age {
             let age = age.millis_at(self.now);
-            let is_written = writer.whole(|writer| write_event(writer, self.codec, item, age));
+            let from = self.store.encoded_sender(key);
+            let is_written =
+                writer.whole(|writer| write_event(writer, self.codec, item, from, age));
             return (!is_written).then_some(unsent);
         }
 

@@ -13,6 +13,7 @@ pub mod anti_entropy;
 pub mod broadcast_policy;
 pub mod counting;
 pub mod fixture;
+pub mod labels;
 pub mod random;
 pub mod view;
 pub mod wire;

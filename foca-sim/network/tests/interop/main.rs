@@ -9,6 +9,7 @@ mod detect;
 mod generations;
 mod indirect;
 mod join;
+mod labels;
 mod long_run;
 mod migration;
 mod presets;
