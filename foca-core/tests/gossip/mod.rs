@@ -2,5 +2,6 @@
 
 mod broadcasts;
 mod rate_limits;
+mod successors;
 mod updates;
 mod urgent;
