@@ -14,6 +14,7 @@ mod outcomes;
 mod quorum;
 mod released;
 mod scenarios;
+mod short_challenge;
 mod upgrade;
 
 use std::process::ExitCode;
@@ -22,6 +23,7 @@ use crate::features::Features;
 
 fn main() -> ExitCode {
     let mut passed = scenarios::all_pass();
+    passed &= short_challenge::passes();
     passed &= upgrade::passes(Features::Metadata);
     if released::Host::HAS_METADATA {
         passed &= upgrade::passes(Features::MetadataAndSecret);

@@ -114,7 +114,8 @@ impl<T: Types> Machine<T> {
                 cookie: 0,
             };
             let limit = SizeLimit::HeaderOnly(datagram_bytes * AMPLIFICATION_FACTOR);
-            self.stats.redirects_sent += u64::from(self.send(header.src, redirect, limit));
+            let is_queued = self.send_or_shorten(header.src, &header.message, redirect, limit);
+            self.stats.redirects_sent += u64::from(is_queued);
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ pub enum JoinSignal<I: Identity> {
     /// To find that address, test the nonce against each seed with
     /// [`Foca::is_nonce_for`](crate::Foca::is_nonce_for). If a seed matches, announce to `from`.
     Redirect {
-        /// The identity that the sender advertises.
+        /// The identity that the sender advertises, or its placeholder if that identity is long.
         from: I,
         /// The nonce of the `Announce`.
         nonce: u32,

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use foca_core::{Config, Instant, Member, Message, Periodic, State, Wire};
 use support::wire::{Packet, exchange, next_ping, packet, receive, sent};
-use support::{Node, Policy, seconds, unsalted_node};
+use support::{Node, Policy, VarLenId, seconds, unsalted_node};
 
 use State::{Alive, Down, Left, Suspect};
 
@@ -43,6 +43,9 @@ const EXAMPLES: [&str; 13] = [
     // Nack
     "f0 ca | 01 | 00 00 00 00 | 0e | 00 7f 00 00 01 c0 3e | ac 02 | 00 0a 00 00 02 8a 3e | 00 00 00 07 | 01 20 01 0d b8 00 00 00 00 00 00 00 00 00 00 00 01 a8 46 | c9 29 b3 53",
 ];
+
+/// A short challenge, between identities that have a generation and a name.
+const SHORT_CHALLENGE: &str = "f0 ca | 01 | 00 00 00 00 | 0b | 00 7f 00 00 01 c0 3e 00 00 | 00 | 00 0a 00 00 02 8a 3e 07 01 62 | fa f9 f8 f7 | 09 0a 0b 0c | a2 25 ad 62";
 
 fn bytes(example: &str) -> Vec<u8> {
     let digits = example.split_whitespace().filter(|hex| *hex != "|");
@@ -114,7 +117,7 @@ fn packets() -> Vec<Packet<SocketAddr>> {
 fn examples_match_document() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/PROTOCOL.md");
     let document = std::fs::read_to_string(path).expect("readable docs/PROTOCOL.md");
-    for example in EXAMPLES {
+    for example in EXAMPLES.into_iter().chain([SHORT_CHALLENGE]) {
         assert!(
             document.contains(example),
             "missing from docs/PROTOCOL.md: {example}"
@@ -129,6 +132,33 @@ fn examples_have_documented_meaning() {
         assert_eq!(packet.bytes(Wire::Native), bytes(example), "{packet:?}");
         assert_eq!(Packet::read(Wire::Native, &bytes(example)), packet);
     }
+}
+
+/// Rule: 2.3, ADDR-14
+#[test]
+fn long_seed_sends_the_short_challenge() {
+    let [long, short] = [(a(), "a".repeat(200)), (b(), "b".into())].map(|(addr, name)| VarLenId {
+        addr,
+        generation: 7,
+        name,
+    });
+    let mut seed = unsalted_node(long.clone(), Config::simple(), Policy::default(), 1);
+    // The seed refutes this, and so its incarnation differs from the placeholder's.
+    let suspicion = Member {
+        id: long.clone(),
+        incarnation: 299,
+        state: Suspect,
+    };
+    seed.merge(NOW, [suspicion]);
+
+    let nonce = 0x0506_0708;
+    let request = packet(short, long, Message::Announce { nonce, proof: 0 });
+    let (_, mut reply) = exchange(&mut seed, NOW, &request).remove(0);
+    // Each implementation makes its cookies in its own way.
+    if let Message::Challenge { cookie, .. } = &mut reply.header.message {
+        *cookie = 0x090a_0b0c;
+    }
+    assert_eq!(reply.bytes(Wire::Native), bytes(SHORT_CHALLENGE));
 }
 
 type GoldenNode = Node<SocketAddr>;

@@ -4,4 +4,6 @@ mod address_validation;
 mod announce;
 mod feed;
 mod periodic_announce;
+mod seed_restart;
+mod short_challenge;
 mod signals;

@@ -288,6 +288,10 @@ impl VarLenId {
     pub const MOVES: &str = "moves";
     /// The name that makes `renew` return the same generation.
     pub const STAYS: &str = "stays";
+    /// The number of the address whose placeholder has a long name.
+    pub const LONG_PLACEHOLDER: u16 = 901;
+    /// The number of the address whose placeholder has generation 1.
+    pub const LATE_PLACEHOLDER: u16 = 902;
 }
 
 impl Identity for VarLenId {
@@ -314,10 +318,11 @@ impl Identity for VarLenId {
     }
 
     fn placeholder(addr: &SocketAddr) -> Self {
+        let is_long = *addr == self::addr(Self::LONG_PLACEHOLDER);
         Self {
             addr: *addr,
-            generation: 0,
-            name: String::new(),
+            generation: (*addr == self::addr(Self::LATE_PLACEHOLDER)).into(),
+            name: "x".repeat(if is_long { 200 } else { 0 }),
         }
     }
 }
