@@ -8,6 +8,7 @@ mod fragmentation;
 mod generations;
 mod gossip;
 mod greetings;
+mod identities;
 mod large_cluster;
 mod limits;
 mod patches;
