@@ -15,10 +15,16 @@ use crate::process::reaper::awaited;
 /// How often to check whether a terminated process group has exited.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// How long processes may take to disappear after SIGKILL, such as to free their memory.
+pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Processes that are stopped together.
 pub(crate) trait Stop {
-    /// Sends `signal` to each process once.
+    /// Sends `signal` to each process once. It may leave SIGTERM to the parent of a process.
     fn signal(&mut self, signal: Signal);
+
+    /// Sends each SIGTERM that was left to a parent, and can no longer be expected from it.
+    fn terminate_orphans(&mut self) {}
 
     fn is_running(&mut self) -> bool;
 
@@ -30,6 +36,7 @@ pub(crate) trait Stop {
                 self.signal(Signal::SIGKILL);
                 return false;
             }
+            self.terminate_orphans();
             sleep(POLL_INTERVAL).await;
         }
         true

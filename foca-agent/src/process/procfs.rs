@@ -9,7 +9,7 @@ pub(crate) struct Process {
     pub(crate) id: Pid,
     pub(crate) name: String,
     pub(crate) group: Pid,
-    parent: Pid,
+    pub(crate) parent: Pid,
     /// Distinguishes this process from a later one with the same ID.
     started_at: u64,
 }

@@ -11,19 +11,17 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::UnixStream;
 use tokio::time::sleep;
 
-use crate::process::group::{Group, POLL_INTERVAL, Stop};
+use crate::process::group::{Group, KILL_TIMEOUT, POLL_INTERVAL, Stop};
 use crate::process::guard::Guard;
 use crate::process::launch::{exit_code, launch_service};
 use crate::process::procfs::{self, Process};
 use crate::process::subreaper;
 
-/// How long processes may take to disappear after SIGKILL, such as to free their memory.
-const KILL_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The same if we may not signal one. It is short, because a successor is about to start.
+/// Replaces [`KILL_TIMEOUT`] if we may not signal a process. It is short, because a successor is
+/// about to start.
 const DENIED_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Dropping this value kills the command's process group.
+/// Dropping this value kills the command's process group, and makes the subreaper kill the rest.
 pub(crate) struct Service {
     /// The ID of the command, and of its group.
     pub(crate) id: Pid,
@@ -32,6 +30,8 @@ pub(crate) struct Service {
     child: Group,
     /// The socket of the subreaper.
     socket: Option<UnixStream>,
+    /// The processes outside the command's group whose SIGTERM is still left to their parents.
+    spared: Vec<Process>,
 }
 
 impl Service {
@@ -50,6 +50,7 @@ impl Service {
             guard,
             child,
             socket,
+            spared: Vec::new(),
         })
     }
 
@@ -116,12 +117,32 @@ impl Stop for Service {
         // List first, to spare what the service starts in order to clean up.
         let descendants: Vec<_> = self.descendants().collect();
         let _ = self.guard.signal(Some(signal));
-        for process in descendants.iter().filter_map(Process::refresh) {
-            // A second SIGTERM makes many programs skip their cleanup.
-            if process.group != self.id {
+
+        // A second SIGTERM makes many programs skip their cleanup.
+        let is_outside = |listed: &Process| listed.refresh().is_some_and(|it| it.group != self.id);
+        for process in descendants.into_iter().filter(is_outside) {
+            if signal == Signal::SIGTERM {
+                // A worker gives its job another group so that the job can finish.
+                self.spared.push(process);
+            } else {
                 let _ = kill(process.id, signal);
             }
         }
+    }
+
+    fn terminate_orphans(&mut self) {
+        let has_group_ended = self.guard.signal(None) == Err(Errno::ESRCH);
+        self.spared.retain(|listed| {
+            let Some(Process { id, parent, .. }) = listed.refresh() else {
+                return false;
+            };
+            // An orphan goes to our subreaper, or to one in the service, such as `tini -s`.
+            let is_due = has_group_ended || parent == self.child.id || parent != listed.parent;
+            if is_due {
+                let _ = kill(id, Signal::SIGTERM);
+            }
+            !is_due
+        });
     }
 
     fn is_running(&mut self) -> bool {

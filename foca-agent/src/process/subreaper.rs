@@ -5,22 +5,27 @@
 //! of sidecars, and an orphan does not show where it came from.
 //!
 //! Its stdin is a socket. There it writes the command's process ID or a negated `errno`, and later
-//! the exit code.
+//! the exit code. When the wrapper's end closes, it kills its descendants.
 
 use std::ffi::OsString;
 use std::io::{self, Read as _};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
-use std::process::Command;
+use std::process::{self, Command};
+use std::thread;
+use std::time::Instant;
 
 use nix::errno::Errno;
+use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::wait;
 use nix::unistd::{Pid, write};
 
+use crate::logging::print_error;
 use crate::process::forwarder::Forwarder;
-use crate::process::group::Group;
+use crate::process::group::{Group, KILL_TIMEOUT, POLL_INTERVAL};
 use crate::process::launch::{exit_code, launch_service};
+use crate::process::procfs::{self, Process};
 
 /// The first argument that makes this program a subreaper. The command follows it.
 pub(crate) const ARGUMENT: &str = "_subreaper";
@@ -61,9 +66,12 @@ pub(crate) async fn run(words: &[OsString]) -> io::Result<()> {
             return Ok(());
         }
     };
-    write(io::stdin(), &command.id.as_raw().to_ne_bytes())?;
+
+    // If this thread cannot start, the wrapper's guard still kills the command's group.
+    let _ = thread::Builder::new().spawn(kill_after_wrapper);
+    // These writes fail if the wrapper has been killed.
+    let _ = write(io::stdin(), &command.id.as_raw().to_ne_bytes());
     let code = exit_code(command.leader.wait().await?);
-    // The wrapper may have been killed.
     let _ = write(io::stdin(), &[code]);
 
     while wait() != Err(Errno::ECHILD) {}
@@ -71,4 +79,26 @@ pub(crate) async fn run(words: &[OsString]) -> io::Result<()> {
     #[cfg(target_os = "linux")]
     adoption?;
     Ok(())
+}
+
+/// Kills all descendants once the wrapper is gone. [`run`] ends this process when none is left.
+fn kill_after_wrapper() {
+    // The wrapper writes nothing, so this returns when its end of the socket closes.
+    let _ = io::stdin().read_exact(&mut [0]);
+
+    // Repeat the signal, because a process may fork before it arrives.
+    let start = Instant::now();
+    while start.elapsed() < KILL_TIMEOUT {
+        for process in procfs::descendants(Pid::this()) {
+            let _ = kill(process.id, Signal::SIGKILL);
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+
+    for Process { id, name, .. } in procfs::descendants(Pid::this()) {
+        print_error(format_args!(
+            "error: the wrapper is gone; cannot kill process {id} {name:?}"
+        ));
+    }
+    process::exit(1);
 }

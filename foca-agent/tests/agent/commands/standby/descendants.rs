@@ -83,6 +83,98 @@ fn each_process_gets_one_sigterm_and_cleanup_gets_none() {
 }
 
 #[test]
+fn job_in_another_group_may_finish_while_its_worker_waits() {
+    if !is_isolated() {
+        return;
+    }
+    let script = r#"job='echo started; until [ -e stopping ]; do sleep 0.05; done; sleep 0.2; echo finished'
+                    trap ': >stopping' TERM; setsid sh -c "$job" & wait; wait"#;
+    let wrapper = start(script);
+    wrapper.wait_for("started");
+    wrapper.cli("leave");
+    let (_, log) = wrapper.finish();
+    assert!(
+        log.contains("finished") && !log.contains("SIGKILL"),
+        "{log}"
+    );
+}
+
+#[test]
+fn only_orphans_get_sigterm_while_the_group_runs() {
+    if !is_isolated() {
+        return;
+    }
+    // The first job is an orphan already, the second loses its parent to our SIGTERM, and the parent
+    // of the third stays without passing the signal on.
+    let script = r#"job='trap "echo $0 got TERM" TERM; sleep 600 & while :; do wait; done'
+                    setsid -f sh -c "$job" first; (setsid sh -c "$job" second & wait) &
+                    trap : TERM; setsid sh -c "$job" third & while :; do wait; done"#;
+    let wrapper = start(script);
+    wait_for_processes("sleep 600", 3);
+    wrapper.cli("leave");
+    let (_, log) = wrapper.finish();
+    let counts = ["first got", "second got", "third got"].map(|text| log.matches(text).count());
+    assert!(counts == [1, 1, 0] && log.contains("sent SIGKILL"), "{log}");
+}
+
+#[test]
+fn no_descendant_outlives_a_killed_wrapper() {
+    if !is_isolated() {
+        return;
+    }
+    let wrappers = [
+        "kill -9 $WRAPPER; exec sleep 600",
+        "setsid -w sh -c 'sleep 600 & sleep 1; kill -9 $WRAPPER; wait'; :",
+    ]
+    .map(|script| start_from(r#"sleep 700 & WRAPPER=$$ exec "$@""#, &[], script));
+    for mut wrapper in wrappers {
+        assert_eq!(wrapper.process.wait().code(), None);
+    }
+    wait_for_processes("foca-agent _subreaper", 0);
+    assert_eq!(processes("sleep 600").len(), 0);
+    assert_eq!(processes("sleep 700").len(), 2);
+}
+
+#[test]
+fn subreaper_of_a_killed_wrapper_gives_up_on_another_user() {
+    if !is_isolated() {
+        return;
+    }
+    let entry = r#"exec setpriv --bounding-set=-kill "$@""#;
+    let wrapper = start_from(entry, &[], "setpriv --reuid=65534 sleep 600");
+    wait_for_processes("sleep 600", 1);
+    wrapper.signal("KILL");
+    let survivor = processes("sleep 600")[0];
+    wrapper.wait_for(&format!(r#"cannot kill process {survivor} "sleep""#));
+    wait_for_processes("foca-agent _subreaper", 0);
+}
+
+/// `systemctl kill` signals every process of a unit.
+#[test]
+fn user_signals_end_none_of_our_processes() {
+    if !is_isolated() {
+        return;
+    }
+    // A shell cannot trap a signal that it inherits as ignored.
+    let script = "trap 'echo got USR1' USR1; trap 'echo got USR2' USR2; \
+                  echo started; while :; do sleep 0.1; done";
+    let handler =
+        "--handler=query:trap=trap 'echo trapped' USR1 USR2; kill -USR1 $$; kill -USR2 $$";
+    let wrapper = start_from(r#"exec "$@""#, &[handler], script);
+    wrapper.wait_for("started");
+    let ours = [processes(AGENT), processes("foca-agent _subreaper")].concat();
+    assert_eq!(ours.len(), 3);
+    for name in ["USR1", "USR2"] {
+        ours.iter().for_each(|id| signal(*id, name));
+        wrapper.wait_for(&format!("got {name}"));
+    }
+
+    assert_eq!(wrapper.cli("query trap").matches("trapped").count(), 2);
+    wrapper.cli("leave");
+    assert_eq!(wrapper.finish().0, Some(0));
+}
+
+#[test]
 fn processes_that_keep_forking_are_killed() {
     if !is_isolated() {
         return;
