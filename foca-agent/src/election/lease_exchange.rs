@@ -14,7 +14,7 @@ use tracing::info;
 use crate::util::mutex::lock;
 
 /// Name of the built-in query that reads an agent's clock, and can carry a lease.
-pub(crate) const LEASE: &str = "_lease";
+pub(crate) const LEASE_QUERY: &str = "_lease";
 
 /// The time for both queries. It is below the wrapper's timeout, so that it learns the cause.
 const TIMEOUT: Duration = Duration::from_millis(900);
@@ -59,7 +59,7 @@ impl LeaseExchange {
         confirmed_at: Duration,
     ) -> Result<(), QueryError> {
         let deadline = (self.clock)() + TIMEOUT;
-        let response = handle.query(heir, LEASE, &[], TIMEOUT).await?;
+        let response = handle.query(heir, LEASE_QUERY, &[], TIMEOUT).await?;
         let theirs: Clock = serde_json::from_slice(&response).or(Err(QueryError::Unanswered))?;
 
         let now = (self.clock)();
@@ -67,7 +67,10 @@ impl LeaseExchange {
         let confirmed_at = millis(Duration::from_millis(theirs.now).saturating_sub(age));
         let offer = serde_json::to_vec(&Offer { confirmed_at }).unwrap_or_default();
         let time_left = deadline.saturating_sub(now);
-        handle.query(heir, LEASE, &offer, time_left).await.map(drop)
+        handle
+            .query(heir, LEASE_QUERY, &offer, time_left)
+            .await
+            .map(drop)
     }
 
     pub(crate) fn handle_query(&self, query: Query) {

@@ -7,7 +7,7 @@ use foca_runtime_tokio::NodeId;
 use foca_runtime_tokio::metadata::NamedEvent;
 
 use crate::daemon::node::{alone, started};
-use crate::election::lease_exchange::{LEASE, LeaseExchange};
+use crate::election::lease_exchange::{LEASE_QUERY, LeaseExchange};
 use crate::keyring::report::{KEYS, Keys};
 use crate::peer_api::forget::{forget, member_events};
 use crate::peer_api::status::{STATUS, Status};
@@ -59,7 +59,7 @@ thread_local! {
 /// Rule: 2.7
 #[tokio::test(start_paused = true)]
 async fn lease_is_sent_as_documented_and_a_delay_shortens_it() {
-    let (offer, response) = example(LEASE).split_once(" -> ").expect("two parts");
+    let (offer, response) = example(LEASE_QUERY).split_once(" -> ").expect("two parts");
     let handle = alone();
     let (me, mut queries) = (handle.identity(), handle.queries());
 
@@ -69,7 +69,10 @@ async fn lease_is_sent_as_documented_and_a_delay_shortens_it() {
     let heir = async {
         for payload in ["", offer] {
             let query = with_timeout(queries.next()).await.expect("a query");
-            assert_eq!((&*query.name, &*query.payload), (LEASE, payload.as_bytes()));
+            assert_eq!(
+                (&*query.name, &*query.payload),
+                (LEASE_QUERY, payload.as_bytes())
+            );
             CLOCK.set(CLOCK.get() + Duration::from_micros(149_500));
             query.respond(response).expect("within the size limit");
         }
@@ -80,7 +83,7 @@ async fn lease_is_sent_as_documented_and_a_delay_shortens_it() {
 /// Rule: 2.7
 #[tokio::test]
 async fn malformed_or_repeated_lease_does_nothing() {
-    let (offer, response) = example(LEASE).split_once(" -> ").expect("two parts");
+    let (offer, response) = example(LEASE_QUERY).split_once(" -> ").expect("two parts");
     let handle = alone();
     let (me, mut queries) = (handle.identity(), handle.queries());
     let exchange = LeaseExchange::new(|| CLOCK.get());
@@ -101,7 +104,12 @@ async fn malformed_or_repeated_lease_does_nothing() {
         (r#"{"confirmed_at":89749}"#, None),
         (r#"{"confirmed_at":90000,"unknown":1}"#, Some(90_000)),
     ] {
-        let ask = handle.query(&me, LEASE, payload.as_bytes(), Duration::from_secs(60));
+        let ask = handle.query(
+            &me,
+            LEASE_QUERY,
+            payload.as_bytes(),
+            Duration::from_secs(60),
+        );
         let heir = async { exchange.handle_query(queries.next().await.expect("a query")) };
         assert_eq!(tokio::join!(ask, heir).0, Ok(response.into()));
         assert_eq!(
