@@ -79,7 +79,9 @@ pub enum QueryError {
 impl fmt::Display for QueryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::TooLong => "queries and responses are limited to 1,024 bytes, names to 64",
+            Self::TooLong => {
+                "queries and responses are limited to 1,024 bytes and one datagram, names to 64"
+            }
             Self::TooMany => "too many outstanding queries (limit 16,384); retry later",
             Self::Down => "member is not active, or departed before it responded",
             Self::TakesNoPart => "member does not support queries",

@@ -93,7 +93,7 @@ fn spread(implementation: Implementation, members: u8, loss: u32, seed: u64) -> 
 }
 
 #[test]
-#[ignore = "prints the table in docs/PERFORMANCE.md"]
+#[ignore = "prints the figures of docs/PERFORMANCE.md"]
 fn measure() {
     for (members, loss) in [(9, 0), (9, 5), (50, 0), (50, 5)] {
         for (implementation, name) in [
