@@ -176,19 +176,21 @@ fn no_pair_of_records_causes_an_endless_exchange() {
 
 /// Rule: ADDR-14, JOIN-9
 #[test]
-fn redirect_comes_from_the_placeholder() {
-    let [mut seed, mut joiner] = seed_and_joiner(&Config::lan(), LONG);
-    seed.enable_join_signals();
-    joiner.enable_join_signals();
-    joiner.announce(NOW, &addr(50)).expect("another address");
-    run_until_silent(&mut seed, &mut joiner);
+fn redirect_comes_from_the_placeholder_only_beyond_the_limit() {
+    for (seed_bytes, sender_bytes) in [(60, 60), (LONG, 0)] {
+        let [mut seed, mut joiner] = seed_and_joiner(&Config::lan(), seed_bytes);
+        seed.enable_join_signals();
+        joiner.enable_join_signals();
+        joiner.announce(NOW, &addr(50)).expect("another address");
+        run_until_silent(&mut seed, &mut joiner);
 
-    let Some(JoinSignal::Redirect { from, nonce }) = joiner.take_join_signal() else {
-        panic!("expected a redirect");
-    };
-    assert_eq!(from, id(0, 0));
-    assert!(joiner.is_nonce_for(NOW, &addr(50), nonce));
-    assert_eq!(joiner.all_members().count(), 0);
+        let Some(JoinSignal::Redirect { from, nonce }) = joiner.take_join_signal() else {
+            panic!("expected a redirect");
+        };
+        assert_eq!(from, id(0, sender_bytes));
+        assert!(joiner.is_nonce_for(NOW, &addr(50), nonce));
+        assert_eq!(joiner.all_members().count(), 0);
+    }
 }
 
 /// Rule: ADDR-14
