@@ -28,6 +28,9 @@ pub enum Plaintext {
 /// An envelope that encrypts and authenticates datagrams with XChaCha20-Poly1305, and detects
 /// replays.
 ///
+/// The link's round trip must stay below two minutes, whatever the probe period, because an older
+/// datagram can be rejected as a possible replay.
+///
 /// | bytes | content |
 /// |---|---|
 /// | 2 | magic `F0 CA` |
