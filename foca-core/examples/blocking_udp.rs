@@ -32,8 +32,6 @@ use foca_core::{Config, Event, Foca, Instant, NoBroadcasts, Setup};
 // Defines `NodeId`, the identity of agents: an address and a generation.
 foca_codec::node_id!();
 
-const SEED_RETRY: Duration = Duration::from_secs(1);
-
 fn main() -> Result<(), Box<dyn Error>> {
     let (addr, seeds) = arguments()?;
     let socket = UdpSocket::bind(addr)?;
@@ -65,7 +63,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
         // The core does not retry seeds, and a seed may start later.
         if retry_at <= now() {
-            retry_at = now() + SEED_RETRY;
+            retry_at = now() + foca.config().probe_period;
             for seed in &seeds {
                 if foca.member(seed).is_none_or(|it| !it.state.is_active()) {
                     let _ = foca.announce(now(), seed); // Fails for our own address.

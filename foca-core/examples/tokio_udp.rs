@@ -23,7 +23,7 @@
 use std::error::Error;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Instant, NoBroadcasts, Setup, Status};
@@ -32,8 +32,6 @@ use tokio::{signal, time};
 
 // Defines `NodeId`, the identity of agents: an address and a generation.
 foca_codec::node_id!();
-
-const SEED_RETRY: Duration = Duration::from_secs(1);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -62,7 +60,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     loop {
         // The core does not retry seeds, and a seed may start later.
         if retry_at <= now() {
-            retry_at = now() + SEED_RETRY;
+            retry_at = now() + foca.config().probe_period;
             for seed in &seeds {
                 if foca.member(seed).is_none_or(|it| !it.state.is_active()) {
                     let _ = foca.announce(now(), seed); // Fails for our own address.
