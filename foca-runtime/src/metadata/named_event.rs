@@ -5,8 +5,9 @@ use std::fmt;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Prefix of an encoded named event. No postcard string, list, enum or varint starts with these
-/// bytes, so applications with their own event type do not mistake a named event for one of theirs.
+/// Prefix of an encoded named event. No postcard string, list, enum or varint of up to 64 bits
+/// starts with these bytes. Raw bytes, floats and 128-bit integers can, so a subscriber gets a
+/// named event only if its type also consumes exactly the event's bytes.
 const MARK: [u8; 10] = [0xFF; 10];
 
 /// A user event with a name and a payload, as sent by Python members and the agent.
