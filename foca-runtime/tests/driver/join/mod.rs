@@ -7,3 +7,4 @@ mod messages;
 mod newcomers;
 mod ready;
 mod seed_aliases;
+mod slow_tags;
