@@ -58,6 +58,8 @@ fn join(settings: Settings, shard: &Shard) -> io::Result<Handle> {
 }
 
 pub(crate) fn ring(view: &View) -> Ring {
+    // All members must agree on this filter. If `Shard` held an enum, a new variant would make
+    // `meta` return `None` on older members, and split the ring. Filter by a tag in that case.
     view.cached_ring("shards", |member| member.meta::<Shard>().is_some())
 }
 

@@ -156,6 +156,9 @@ impl<I> MemberView<I> {
     /// Returns `None` if the member has none or is still [pending](Self::is_pending). Always use
     /// the type that the member published: another type yields `None` or a wrong value, and makes
     /// later calls with the right type return `None`.
+    ///
+    /// One unknown enum variant makes the whole value `None`, so deploy a new variant to all
+    /// members before any uses it, or filter rings and elections by tags.
     #[must_use]
     pub fn meta<M: DeserializeOwned + Send + Sync + 'static>(&self) -> Option<&M> {
         self.metadata()?.get()
