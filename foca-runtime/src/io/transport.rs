@@ -22,8 +22,10 @@ use crate::io::clock::{Clock, TimeSource};
 ///
 /// # Rules
 ///
-/// * **Preserve datagram boundaries.** Datagrams may be lost, duplicated or reordered. Do not retry
-///   for long, because a late probe is useless.
+/// * **Preserve datagram boundaries**, and remove any padding. Datagrams may be lost, duplicated or
+///   reordered. Do not retry for long, because a late probe is useless.
+/// * **Deliver a datagram only to its destination**, also on a bus or a shared topic. Every node
+///   that overhears a join request responds to it, which floods the medium.
 /// * **Never let one peer block the others.** Bound the queue of each peer, and report a full one
 ///   as described at [`poll_send`](Self::poll_send).
 /// * **Send to the address, never back over an accepted connection.** A node admits a new member
