@@ -1,5 +1,7 @@
 //! A fast keyed hash for the member table that resists hash flooding.
 //!
+//! The table needs a keyed hash because an attacker can choose the addresses that it stores.
+//!
 //! The input words are the coefficients of a polynomial, which is evaluated at a secret point
 //! modulo 2^61 - 1. Two different inputs of up to n words collide at no more than n of the 2^60
 //! points.

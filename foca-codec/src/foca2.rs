@@ -2,6 +2,9 @@
 //!
 //! The order of fields and variants and the integer types define `Wire::Foca2`; the serde format
 //! determines the bytes. `T` is a reference when encoding and an owned identity when decoding.
+//!
+//! This half of the format is not in `foca-core`, because only serde knows the layout of the
+//! application's identity type.
 
 use foca_core::{Header, Member, Message, State};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,6 @@
 //! Response bodies and constructors for responses.
+//!
+//! Long bodies are streamed, so that a slow client costs only a few kilobytes.
 
 use std::convert::Infallible;
 use std::iter::Fuse;

@@ -1,4 +1,7 @@
 //! Member addresses, as transports and operators see them.
+//!
+//! Every address needs a text form, because logs print it, and rings and elections hash it. Socket
+//! addresses keep their usual text, so that all versions compute the same hashes.
 
 use std::fmt::{Debug, Display};
 use std::hash::Hash;

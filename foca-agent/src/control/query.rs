@@ -1,4 +1,7 @@
 //! `POST /v1/query`, which queries members and streams one line of JSON per response.
+//!
+//! The query goes directly to each selected member, including failed ones, so that an incomplete
+//! result never looks complete. Each line carries the total, so that a client notices truncation.
 
 use std::convert::Infallible;
 use std::pin::Pin;

@@ -1,4 +1,7 @@
 //! Log lines about membership events.
+//!
+//! The log follows the roster, because an agent without listeners keeps no history. The log and the
+//! history both name the roster's changes with `foca_http::EventSink`.
 
 use std::future::pending;
 

@@ -1,4 +1,7 @@
 //! Contents of the `--state` file, which survive a restart.
+//!
+//! The file records each outage whose members are not all accounted for. Otherwise, after another
+//! restart, the agent's latest peers would seem to have kept running during that outage.
 
 use std::fmt;
 use std::net::SocketAddr;

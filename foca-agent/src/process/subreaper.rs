@@ -6,6 +6,9 @@
 //!
 //! Its stdin is a socket. There it writes the command's process ID or a negated `errno`, and later
 //! the exit code. When the wrapper's end closes, it kills its descendants.
+//!
+//! Each copy of a service has its own subreaper, because the subreaper's exit proves that no
+//! process of that copy is left. A scan of `/proc` cannot prove that.
 
 use std::ffi::OsString;
 use std::io::{self, Read as _};

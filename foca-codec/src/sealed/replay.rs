@@ -1,4 +1,8 @@
 //! The replay cache of recently accepted datagrams.
+//!
+//! It remembers datagrams instead of keeping a window of sequence numbers for each sender. In
+//! gossip most senders are new, and such a window cannot tell whether a sender's first datagram is
+//! a replay.
 
 use alloc::collections::BTreeSet;
 use core::mem;

@@ -13,7 +13,7 @@
 //! member refutes it, or times out in `engine/declare_down.rs`.
 //!
 //! One probe runs at a time. It does not wait for earlier confirmations, and may target a member
-//! that is being confirmed.
+//! that is being confirmed. That is why probes and confirmations are separate types.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -1,4 +1,6 @@
 //! The responding side of anti-entropy, which keeps no per-peer state.
+//!
+//! A flood of requests therefore costs no memory, only the bytes that the rate limit allows.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -1,4 +1,8 @@
 //! Requests and responses, as reported to a transport that checks its connections.
+//!
+//! The transport cannot recognize them itself, because it cannot read sealed datagrams. Reporting
+//! only failed probes would miss a single broken connection, because the indirect probe still
+//! succeeds.
 
 use core::time::Duration;
 

@@ -1,4 +1,7 @@
 //! The dashboard, a single HTML page that polls the JSON routes.
+//!
+//! It polls every two seconds instead of holding an event stream open. A browser allows only six
+//! connections per host, so six tabs with open streams would block every further request.
 
 use http::header::CONTENT_SECURITY_POLICY;
 use http::{HeaderValue, Response};

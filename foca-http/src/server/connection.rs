@@ -1,4 +1,7 @@
 //! Per-connection state and request handling. Each connection serves one request.
+//!
+//! Without keep-alive, only the request's head, its body and the writing of the response need
+//! timeouts.
 
 use std::convert::Infallible;
 use std::future::poll_fn;

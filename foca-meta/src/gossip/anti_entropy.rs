@@ -1,4 +1,7 @@
 //! Anti-entropy: periodic comparison of range digests with a random peer.
+//!
+//! A new member catches up over several rounds, and so pulls from several peers. If one peer sent
+//! everything, the burst would overflow the socket buffer, and that peer might fail midway.
 
 use alloc::collections::BTreeSet;
 use core::mem::{replace, take};

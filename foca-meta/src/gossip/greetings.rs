@@ -1,7 +1,11 @@
 //! Greetings: pings that ask members without a value whether they support metadata.
 //!
 //! Probes reveal that too, but only for one member in each probe period. Where most members have
-//! only the core, the others would need that many periods to find each other.
+//! only the core, the others would need that many periods to find each other. Member records do not
+//! say who supports metadata.
+//!
+//! Only a node that has few values requests one directly from its owner. A limit at each requester
+//! would not bound the total number of requests that a newcomer receives.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

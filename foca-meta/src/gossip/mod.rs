@@ -2,6 +2,9 @@
 //!
 //! A node announces new versions to a few peers (`push`), which request the items that they
 //! lack (`pull`). Periodic anti-entropy rounds repair whatever gossip missed.
+//!
+//! Pushing whole values of 200 bytes would triple the traffic in clusters of 100 members or more. A
+//! single small patch does travel with its version, because a pull triples the time of a hop.
 
 pub(crate) mod anti_entropy;
 mod greetings;

@@ -6,6 +6,8 @@
 //! Rounds are limited to one per interval on average, with a short burst. In a quiet cluster a new
 //! item is therefore forwarded at once, so that each hop takes a few network delays. In a busy
 //! cluster items wait for the next round and share its datagrams.
+//!
+//! If every hop waited for a round, an item would take 0.6 s to spread among 50 members.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

@@ -2,6 +2,9 @@
 //!
 //! The owner of a value computes one delta per version. A patch is the digest of its result and the
 //! deltas since the requester's version, so a node that applies one can serve it to the next.
+//!
+//! Patches work on bytes, so typed metadata benefits as well as tags. Nodes keep the deltas,
+//! because keeping old values would take far more memory.
 
 mod cache;
 mod delta;

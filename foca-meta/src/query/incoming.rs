@@ -1,4 +1,7 @@
 //! Incoming queries: admission, and the queues in which callers take turns.
+//!
+//! The queues are short, because a long one would serve only queries that are about to time out.
+//! Further queries are refused, and wait at their caller (`backpressure.rs`).
 
 use alloc::boxed::Box;
 use alloc::string::String;

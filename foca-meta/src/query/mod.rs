@@ -1,4 +1,7 @@
 //! Queries: request/response exchanges between members.
+//!
+//! A query is retransmitted until its timeout, so that a briefly busy peer causes no error. An
+//! oversized response is an error, because truncation could go unnoticed.
 
 mod backpressure;
 mod cache;

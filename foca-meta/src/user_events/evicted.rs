@@ -3,6 +3,9 @@
 //! Members that start apart from the cluster count Lamport time from 0, so an event that precedes
 //! the evicted ones may still be new. Its age does not prove that, because a relay can be paused
 //! with an old event in its socket.
+//!
+//! The summary is therefore kept per sender. Renumbering the events of such members instead would
+//! deliver them twice.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 

@@ -3,6 +3,10 @@
 //! Members that start to send in the same instant know nothing of each other, so each starts as if
 //! all were sending. Once peers have had time to notice a sender, its share follows its weight among
 //! the recent senders. All members see about the same events, so the shares add up to the whole.
+//!
+//! Events beyond the window wait at their sender, because a long gossip queue would delay every
+//! hop. A sender can only estimate its share, so members keep more than `EVENTS_MAX` events while
+//! those are still spreading.
 
 use alloc::collections::BTreeMap;
 use core::num::NonZeroU32;

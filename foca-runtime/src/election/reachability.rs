@@ -3,7 +3,7 @@
 //! The failure detector probes one member per period, and slows down when it suspects its own
 //! network, so the minority side of a partition would need minutes to declare the majority down.
 //! After a failed probe, this node therefore pings all election participants at once. It sends no
-//! pings while probes succeed.
+//! pings while probes succeed. Heartbeats would add traffic to an idle cluster.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::{replace, take};

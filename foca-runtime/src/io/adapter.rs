@@ -1,4 +1,7 @@
 //! The trait that adapts an executor's socket and timer to the driver.
+//!
+//! The address type is a parameter of `Io` with a default, because adding an associated type would
+//! break every existing implementation.
 
 use std::io;
 use std::net::SocketAddr;

@@ -5,6 +5,9 @@
 //!
 //! The routes may have changed since the last periodic check, so until then an accepted datagram
 //! also causes one, before any response is sent.
+//!
+//! A check needs no name lookup, so the driver runs it without a thread, between receiving and
+//! sending. A rejected datagram thus causes no check, and a flood of valid ones only one per round.
 
 use std::fmt::Display;
 use std::net::SocketAddr;

@@ -1,6 +1,8 @@
 //! Round-trip times to the members that the application asks about, measured with ping queries.
 //!
 //! Only a lookup starts a measurement, so an estimate that is not in use costs no traffic.
+//!
+//! Network coordinates are not used, because they converge slowly and cannot tell zones apart.
 
 mod estimate;
 pub(crate) mod order;

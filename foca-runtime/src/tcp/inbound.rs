@@ -1,4 +1,8 @@
 //! Accepted connections, from which datagrams are read.
+//!
+//! Connections that have not delivered a valid datagram have their own limit, so that a flood of
+//! them cannot evict members. An old sealed datagram does not count as valid, because anyone can
+//! replay it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,4 +1,6 @@
 //! Limits and timeouts of the TCP transport.
+//!
+//! The connection limits shrink with `RLIMIT_NOFILE`, to leave descriptors for the application.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
 //! Peers that were active before an outage of this node, and have yet to reappear.
+//!
+//! A peer that does not return is listed as missing. That is never gossiped, because the saved
+//! member list may be stale. A peer that kept running during the outage knows better, so a node
+//! that meets one stops reporting missing members.
 
 use std::ops::Range;
 use std::sync::Arc;

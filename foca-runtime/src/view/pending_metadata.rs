@@ -1,7 +1,10 @@
 //! Members whose metadata has not arrived yet.
 //!
 //! Nothing on the wire says that a member has no metadata, so this is the one place that decides
-//! when to stop waiting.
+//! when to stop waiting. No consumer of views needs a timer of its own.
+//!
+//! Until the name of a new process arrives, a restart looks the same as another member reusing the
+//! address. A pending entry therefore keeps a link to the previous entry at its address.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,9 @@
 //! The roster: active and departed members, identified by name, and the changes between two
 //! versions of it.
+//!
+//! The roster stores nothing, because it can be derived from a view. To report changes, old and new
+//! entries are matched first by process, then by name. An old entry without a name is finally
+//! matched by address.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
