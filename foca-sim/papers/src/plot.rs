@@ -7,6 +7,8 @@ use plotters::prelude::*;
 /// A line chart of an experiment's results.
 #[derive(Clone, Debug)]
 pub struct Plot {
+    /// The heading, which says what the experiment does.
+    pub(super) title: &'static str,
     /// Label of the horizontal axis.
     pub(super) x_label: &'static str,
     /// Label of the vertical axis.
@@ -44,28 +46,36 @@ impl Plot {
     fn draw(&self, svg: &mut String) -> Result<(), Box<dyn std::error::Error + '_>> {
         let width = self.range(|point| point.0);
         let height = self.range(|point| point.1);
-        let root = SVGBackend::with_string(svg, SIZE).into_drawing_area();
-        root.fill(&WHITE).map_err(|error| error.to_string())?;
-        let mut chart = ChartBuilder::on(&root)
+        let legend_top = TITLE_HEIGHT + CHART_HEIGHT;
+        let legend_height = ROW_HEIGHT * self.lines.len() as u32;
+        let size = (WIDTH, legend_top + legend_height);
+        let root = SVGBackend::with_string(svg, size).into_drawing_area();
+        root.fill(&WHITE)?;
+        root.draw(&Text::new(self.title, (70, 12), TITLE_FONT))?;
+
+        let (above, legend) = root.split_vertically(legend_top);
+        let mut chart = ChartBuilder::on(&above)
             .margin(10)
+            .margin_top(TITLE_HEIGHT + 10)
             .x_label_area_size(40)
             .y_label_area_size(60)
-            .build_cartesian_2d(width, height)
-            .map_err(|error| error.to_string())?;
+            .build_cartesian_2d(width, height)?;
         let mut mesh = chart.configure_mesh();
         let mesh = mesh.x_desc(self.x_label).y_desc(self.y_label);
-        mesh.draw().map_err(|error| error.to_string())?;
-        for (index, (name, points)) in self.lines.iter().enumerate() {
-            let style = Palette99::pick(index).stroke_width(2);
-            let line = LineSeries::new(points.iter().copied(), style);
-            let line = chart.draw_series(line).map_err(|error| error.to_string())?;
-            line.label(name)
-                .legend(move |(x, y)| PathElement::new([(x, y), (x + 18, y)], style));
+        mesh.axis_desc_style(FONT).max_light_lines(0).draw()?;
+
+        // The legend of plotters would cover the data, so each line gets a row below the chart.
+        let rows = legend.split_evenly((self.lines.len(), 1));
+        for (index, ((name, points), row)) in self.lines.iter().zip(rows).enumerate() {
+            let style = COLOURS[index % COLOURS.len()].stroke_width(2);
+            chart.draw_series(LineSeries::new(points.iter().copied(), style))?;
+            row.draw(&PathElement::new(
+                [(70, 5), (100, 5)],
+                style.stroke_width(4),
+            ))?;
+            row.draw(&Text::new(name.as_str(), (108, 0), FONT))?;
         }
-        let mut labels = chart.configure_series_labels();
-        let labels = labels.background_style(WHITE.mix(0.8)).border_style(BLACK);
-        labels.draw().map_err(|error| error.to_string())?;
-        root.present().map_err(|error| error.to_string())?;
+        root.present()?;
         Ok(())
     }
 
@@ -87,7 +97,23 @@ impl Plot {
     }
 }
 
-const SIZE: (u32, u32) = (760, 320);
+const WIDTH: u32 = 760;
+const TITLE_HEIGHT: u32 = 30;
+const CHART_HEIGHT: u32 = 320;
+const ROW_HEIGHT: u32 = 20;
+
+const TITLE_FONT: (&str, u32) = ("sans-serif", 18);
+const FONT: (&str, u32) = ("sans-serif", 15);
+
+/// Six colours of the Okabe-Ito palette, which colour-blind readers can tell apart.
+const COLOURS: [RGBColor; 6] = [
+    RGBColor(0x00, 0x72, 0xB2),
+    RGBColor(0xE6, 0x9F, 0x00),
+    RGBColor(0x00, 0x00, 0x00),
+    RGBColor(0x56, 0xB4, 0xE9),
+    RGBColor(0xD5, 0x5E, 0x00),
+    RGBColor(0x00, 0x9E, 0x73),
+];
 
 /// Margin around the data, as a fraction of its range.
 const MARGIN_FRACTION: f64 = 0.04;
@@ -101,6 +127,7 @@ mod tests {
         let line = |name: &str| (name.to_owned(), vec![(0.0, 1.0), (1.0, 2.0)]);
         let drawn = |names: &[&str]| {
             let plot = Plot {
+                title: "A crash",
                 x_label: "seconds",
                 y_label: "members",
                 lines: names.iter().map(|name| line(name)).collect(),
@@ -109,7 +136,7 @@ mod tests {
         };
         let one = drawn(&["ours"]);
         let two = drawn(&["ours", "published"]);
-        for name in ["seconds", "members", "published", "ours"] {
+        for name in ["A crash", "seconds", "members", "published", "ours"] {
             assert!(two.contains(name), "{name}");
         }
         // The axes are unchanged, so only the new line and its legend entry are added.
@@ -118,8 +145,38 @@ mod tests {
     }
 
     #[test]
+    fn each_line_has_its_own_colour_and_a_legend_entry_below_the_data() {
+        let plot = Plot {
+            title: "",
+            x_label: "",
+            y_label: "",
+            lines: vec![(String::new(), vec![(0.0, 1.0), (1.0, 0.0)]); COLOURS.len()],
+        };
+        let svg = plot.svg().expect("a drawing");
+        let last_y = |element: &str| -> u32 {
+            let (_, y) = element.rsplit_once(',').unwrap();
+            y.split(' ').next().unwrap().parse().unwrap()
+        };
+
+        for RGBColor(red, green, blue) in COLOURS {
+            let colour = format!("stroke=\"#{red:02X}{green:02X}{blue:02X}\"");
+            // The axes and the grid are black too, but thin.
+            let ends: Vec<u32> = svg
+                .lines()
+                .filter(|line| line.contains(&colour) && !line.contains("stroke-width=\"1\""))
+                .map(last_y)
+                .collect();
+            assert!(
+                matches!(ends[..], [data, legend] if data < legend),
+                "{colour}: {ends:?}"
+            );
+        }
+    }
+
+    #[test]
     fn plot_without_lines_is_drawn() {
         let plot = Plot {
+            title: "",
             x_label: "",
             y_label: "",
             lines: Vec::new(),

@@ -187,12 +187,15 @@ fn by_concurrency_plot(all: &[Measured], concurrent: &[usize]) -> Plot {
         };
         [
             line("published", &|c| published(components, &[c]).anywhere),
-            line("ours", &|c| anywhere(&all[components as usize].runs, c)),
+            line("simulated", &|c| {
+                anywhere(&all[components as usize].runs, c)
+            }),
         ]
     });
     Plot {
-        x_label: "slow agents, C",
-        y_label: "false positives a run",
+        title: "Healthy members declared down when others are slow (Lifeguard paper, figure 2)",
+        x_label: "slow members, of 128",
+        y_label: "false positives per run",
         lines: lines.collect(),
     }
 }

@@ -38,7 +38,10 @@ fn table(run: &Run<'_>) -> Table {
 
     Table {
         name: EXPERIMENT.name,
-        plot: plot(runs[0].sizes.lines("").to_vec()),
+        plot: plot(
+            "Ten members crash at once (Rapid experiment, simulated)",
+            runs[0].sizes.lines("").to_vec(),
+        ),
         source: "Rapid (ATC 2018), figure 8",
         setup: format!(
             "Ten of N = {members} crash at once (published: N = {MEMBERS}); Config::lan(), one-way 0.5 to 2 ms, {seeds} \

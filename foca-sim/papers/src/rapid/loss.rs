@@ -140,14 +140,21 @@ fn table(run: &Run<'_>) -> Table {
         .zip(runs.chunks(seeds as usize))
         .collect();
     let shortest = cells.iter().map(|(job, runs)| {
-        let label = format!("{}, {}: ", job.direction.name(), job.policy.name());
+        let settings = match job.policy {
+            Policy::Kept => "default settings",
+            Policy::Damped => "flap damping",
+        };
+        let label = format!("{settings}, loss of {} datagrams: ", job.direction.name());
         let [_, shortest] = runs[0].sizes.lines(&label);
         shortest
     });
 
     Table {
         name: EXPERIMENT.name,
-        plot: plot(shortest.collect()),
+        plot: plot(
+            "Ten members lose 80 % of their datagrams (Rapid experiment, simulated)",
+            shortest.collect(),
+        ),
         source: "Rapid (ATC 2018), figure 10",
         setup: format!(
             "Ten of N = {members} lose 80 % of what they receive, send, or both (published: N = {MEMBERS}; the caption says \

@@ -54,7 +54,10 @@ fn table(run: &Run<'_>) -> Table {
 
     Table {
         name: EXPERIMENT.name,
-        plot: plot(runs[0].sizes.lines("").to_vec()),
+        plot: plot(
+            "Ten members receive nothing for 20 s of every 40 s (Rapid experiment, simulated)",
+            runs[0].sizes.lines("").to_vec(),
+        ),
         source: "Rapid (ATC 2018), figure 9",
         setup: format!(
             "Ten of N = {members} receive nothing for 20 s and everything for 20 s, {cycles} times (published: N = \

@@ -122,17 +122,18 @@ impl ViewSizes {
             (format!("{label}{name}"), points.collect())
         };
         [
-            line("longest list", |sizes| sizes.1),
-            line("shortest list", |sizes| sizes.0),
+            line("longest member list", |sizes| sizes.1),
+            line("shortest member list", |sizes| sizes.0),
         ]
     }
 }
 
 /// Builds a plot of view sizes over time.
-pub(super) fn plot(lines: Vec<(String, Vec<(f64, f64)>)>) -> Option<Plot> {
+pub(super) fn plot(title: &'static str, lines: Vec<(String, Vec<(f64, f64)>)>) -> Option<Plot> {
     Some(Plot {
-        x_label: "seconds",
-        y_label: "members listed by healthy ones",
+        title,
+        x_label: "seconds since the first fault",
+        y_label: "members listed by a healthy member",
         lines,
     })
 }

@@ -101,14 +101,18 @@ fn table(run: &Run<'_>) -> Table {
     Table {
         name: EXPERIMENT.name,
         plot: Some(Plot {
-            x_label: "periods from the crash to the first verdict",
-            y_label: "percent of the runs",
+            title: "Time to detect a crash among 8 to 40 members (SWIM paper, figure 3a)",
+            x_label: "protocol periods from the crash to the first suspicion",
+            y_label: "cumulative percent of runs",
             lines: vec![
                 (
-                    "figure 3a, one run each of 29 sizes".to_owned(),
+                    "published, one run for each of 29 cluster sizes".to_owned(),
                     published.distribution(),
                 ),
-                ("ours, the same sizes".to_owned(), figure.distribution()),
+                (
+                    "simulated, the same sizes".to_owned(),
+                    figure.distribution(),
+                ),
             ],
         }),
         source: "SWIM (DSN 2002), section 3.1 and figure 3a",

@@ -46,11 +46,11 @@ fn table(run: &Run<'_>) -> Table {
     let seeds = run.pick(40, 1_000, 5_000);
     let mut rows = Vec::new();
     let names = [
-        "figure 3b, one update each",
-        "the model",
-        "ours, mean",
-        "ours, 5 %",
-        "ours, 95 %",
+        "published, one run for each size",
+        "epidemic model of the paper",
+        "simulated, mean",
+        "simulated, 5th percentile",
+        "simulated, 95th percentile",
     ];
     let mut lines = names.map(|name| (name.to_owned(), Vec::new())).to_vec();
 
@@ -101,8 +101,9 @@ fn table(run: &Run<'_>) -> Table {
     Table {
         name: EXPERIMENT.name,
         plot: Some(Plot {
+            title: "Time until half of the members know of a crash (SWIM paper, figure 3b)",
             x_label: "members",
-            y_label: "periods until half of them know, median",
+            y_label: "protocol periods since detection",
             lines,
         }),
         source: "SWIM (DSN 2002), figure 3b and section 4.1",
