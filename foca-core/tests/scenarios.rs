@@ -19,6 +19,7 @@ mod gossip;
 mod identity;
 mod join;
 mod lifecycle;
+mod links;
 mod membership;
 mod partition;
 mod properties;

@@ -1,0 +1,4 @@
+//! Links that are unlike a LAN.
+
+mod bus;
+mod long_periods;
