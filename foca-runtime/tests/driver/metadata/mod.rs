@@ -5,3 +5,4 @@ mod devices;
 mod event_load;
 mod nearest;
 mod queries;
+mod types;
