@@ -1,7 +1,7 @@
 //! Handlers for serf's `member-*` events, derived from changes of the roster.
 //!
 //! They do not follow the history, which omits tags beyond its size limit. With the roster, a slow
-//! handler also misses no departure.
+//! handler also sees the departure of every member that it knows.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
