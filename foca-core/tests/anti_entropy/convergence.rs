@@ -370,6 +370,7 @@ fn mismatched_keys_back_off() {
 
 /// Rule: REC-14
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn full_node_backs_off() {
     const MEMBERS: u16 = 12;
     const FULL: u16 = MEMBERS - 1;

@@ -162,6 +162,7 @@ fn false_downs(config: &Config) -> usize {
 /// members down.
 /// Rule: SUS-13
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn healed_partition_causes_no_false_down() {
     assert_eq!(false_downs(&Config::lan()), 0);
     assert!(

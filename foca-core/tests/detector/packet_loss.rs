@@ -43,6 +43,7 @@ fn turn_undeads(network: &mut Cluster, wire: Wire) -> Rc<Cell<usize>> {
 /// `TurnUndead` is sent only after a `Down`.
 /// Rule: SUS-2
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn packet_loss_causes_few_renewals() {
     // Confirmations would prevent nearly all of the suspicions that this test needs.
     let unchecked = Config::lan().with(|settings| settings.detector.check = None);

@@ -79,6 +79,7 @@ fn first_blip_between_two_sites_causes_no_false_down() {
 
 /// Rule: SUS-13, SUS-16
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn long_blip_causes_few_false_downs_within_a_site() {
     let blips = [5, 6, 7, 8].repeat(3).into_iter().zip(0..);
     let downs = blips.map(|(length, seed)| downs_in_blip(length, 100, false, seed).0);

@@ -426,6 +426,7 @@ fn tombstones_expire() {
 
 /// Rule: PRE-12
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn tombstones_are_kept_without_forget_after() {
     for config in configs() {
         let config = config

@@ -115,6 +115,7 @@ fn join_is_urgent_unless_many_join() {
 /// receivers at random, so it sometimes misses one.
 /// Rule: NEWS-8
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn join_spreads_quickly() {
     for (members, milliseconds) in [(10, 200), (50, 300)] {
         let is_quick = |seed: &u64| {

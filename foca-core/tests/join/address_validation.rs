@@ -104,6 +104,7 @@ where
 /// minutes.
 /// Rule: ADDR-2
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn unknown_sender_amplification_limit() {
     check_amplification(addr);
     check_amplification(id);

@@ -127,6 +127,7 @@ fn partition_heals_within_a_minute_in_either_order() {
 
 /// Rule: TASK-7
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn old_failures_do_not_dilute_the_added_attempts() {
     let old = |network: &mut Cluster<SocketAddr>| {
         depart(network, 100..300, State::Down);

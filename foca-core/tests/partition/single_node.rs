@@ -8,7 +8,7 @@ use std::time::Duration;
 use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Event, Identity, Rules, State, Status};
 use foca_sim_network::cluster::views_complete;
-use support::{Cluster, addr, events, form_cluster, id, on_both_wires, seconds, state};
+use support::{Cluster, addr, events, form_cluster, id, on_both_wires, repeats, seconds, state};
 
 /// The node that is cut off.
 const LOST: u16 = 3;
@@ -79,13 +79,13 @@ fn event_subject<I>(event: &Event<I>) -> Option<&I> {
 #[test]
 fn long_isolation_does_not_disrupt_peers() {
     for config in on_both_wires(&Config::lan()) {
-        for seed in 0..6 {
+        for seed in 0..repeats(6).into() {
             let network = cut_off_for(seconds(180), 16, &config, seed, id);
             assert_peers_undisturbed(network, 16, id);
         }
     }
     for config in on_both_wires(&Config::lan()) {
-        for seed in 0..2 {
+        for seed in 0..repeats(2).into() {
             let network = cut_off_for(seconds(180), 64, &config, seed, id);
             assert_peers_undisturbed(network, 64, id);
         }

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use foca_core::{Config, Event, Instant, Member, State, Status};
 use foca_sim_network::cluster::views_complete;
 use support::{
-    Node, addr, both_wires, events, form_cluster, node, on_both_wires, seconds, transmits,
+    Node, addr, both_wires, events, form_cluster, node, on_both_wires, repeats, seconds, transmits,
 };
 
 /// The number of datagrams that healing may add to ten minutes of idle traffic.
@@ -18,7 +18,7 @@ const MESSAGES_EXTRA_MAX: u64 = 500;
 #[test]
 fn plain_addresses_merge_cheaply() {
     for config in on_both_wires(&Config::lan()) {
-        for seed in 0..8 {
+        for seed in 0..repeats(8).into() {
             let scenario = format!("seed {seed}, {:?}", config.wire);
             let mut network = form_cluster(5, &config, seed, addr);
             let start = network.stats().datagrams_sent;

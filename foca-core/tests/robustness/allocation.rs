@@ -155,6 +155,7 @@ fn datagram_allocation_is_bounded() {
 
 /// Rule: BOUND-1
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn member_flood_has_bounded_memory() {
     for config in on_both_wires(&Config::local()) {
         let config = config

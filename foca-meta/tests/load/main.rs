@@ -62,12 +62,14 @@ fn at_least(rate: u64) -> impl Fn(&Period) {
 
 /// Rule: ASK-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn small_responses_outlast_the_cache() {
     sustain(Plan::new(&[Tasks(16)], 16), 1, at_least(2_000));
 }
 
 /// Rule: ASK-9
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn large_responses_use_the_whole_rate_limit_and_no_more() {
     for callers in [&[Tasks(16)][..], &[Tasks(16), Tasks(4), Tasks(100)]] {
         sustain(Plan::new(callers, 1_000), 3, |period| {
@@ -105,6 +107,7 @@ fn callers_take_turns_at_a_slow_handler() {
 
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn overload_does_not_lower_the_rate_of_timely_responses() {
     for callers in [&[Rate(2_000)][..], &[Rate(100); 8]] {
         let plan = Plan {
@@ -119,6 +122,7 @@ fn overload_does_not_lower_the_rate_of_timely_responses() {
 
 /// Rule: ASK-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn no_query_fails_with_five_percent_loss() {
     for latency in [millis(1), millis(50)] {
         let mut plan = Plan::new(&[Rate(1_000)], 16);
@@ -136,6 +140,7 @@ fn no_query_fails_with_five_percent_loss() {
 
 /// Rule: ASK-9
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn floods_of_events_or_metadata_leave_half_of_the_rate_limit_to_queries() {
     for flood in [Flood::Events(1), Flood::Metadata] {
         let mut plan = Plan::new(&[Tasks(4); 6], 1_000);

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use foca_base::random::Random;
-use foca_core_support::{addr, millis, salted, seconds};
+use foca_core_support::{addr, millis, repeats, salted, seconds};
 use foca_meta::QUERIES_PER_MEMBER_MAX;
 
 use crate::RATE_LIMIT;
@@ -273,7 +273,7 @@ fn assert_rarely_starved(default_count: u32, variant: Variant, percent: usize) -
 #[test]
 fn light_streams_do_not_starve_in_a_few_random_overloads() {
     for variant in [Variant::Plain, Variant::IdsInNames, Variant::Cancelled] {
-        assert_eq!(search(0..6, variant).starved, 0);
+        assert_eq!(search(0..repeats(6), variant).starved, 0);
     }
 }
 

@@ -98,6 +98,7 @@ fn withheld_queries_leave_room_for_those_to_other_members() {
 /// have time, unless the caller takes their wait for the response time.
 /// Rule: ASK-12, ASK-13
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn refutation_under_overload_releases_one_window_in_order() {
     let mut rates = [1, 2, 3, 4, 5, 6, 7, 8].map(rate_after_refutation);
     rates.sort_unstable();
@@ -161,6 +162,7 @@ fn failures_while_accused(seed: u32, loss_percent: u32) -> u64 {
 
 /// Rule: ASK-13
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn false_suspicions_cost_no_queries() {
     let [lossless, lossy] = [0, 30].map(|loss_percent| {
         let runs = (0..10).map(|seed| failures_while_accused(seed, loss_percent));

@@ -2,7 +2,7 @@
 
 use foca_base::random::Random;
 use foca_core_support::counting::measure;
-use foca_core_support::{millis, salted, seconds};
+use foca_core_support::{millis, repeats, salted, seconds};
 
 use crate::member::Handler::{Concurrent, Serial, SlowBatch};
 use crate::member::Load::{Bursts, Rate, Tasks};
@@ -36,6 +36,7 @@ fn complete_with_batch(plan: Plan, count: u64, timeout_seconds: u64) -> (Period,
 
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn hundreds_of_tasks_wait_briefly_for_an_instant_handler() {
     let period = complete(
         &mut World::new(Plan::new(&[Tasks(200)], 16).with_link(0, 0)),
@@ -75,6 +76,7 @@ fn tasks_may_wait_for_most_of_their_timeout() {
 
 /// Rule: ASK-12
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn distant_slow_peer_is_kept_busy() {
     for loss_percent in [0, 5] {
         let mut rates = [1, 2, 3, 4, 5].map(|seed| {
@@ -97,6 +99,7 @@ fn distant_slow_peer_is_kept_busy() {
 
 /// Rule: ASK-3, ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn batch_yields_to_steady_queries_and_is_not_dropped() {
     for (round_trip, slowest) in [(0, millis(500)), (150, seconds(2))] {
         let plan = Plan {
@@ -170,6 +173,7 @@ fn first_of(kinds: &[Kind], round_trip_millis: u64) -> Report {
 
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn hanging_handler_does_not_starve_other_queries() {
     for (rate, round_trip) in [(60, 0), (100, 0), (100, 150), (1_000, 0)] {
         for has_id in [false, true] {
@@ -191,6 +195,7 @@ const JOB_NAMES: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j",
 /// quicker or slower than its own.
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn busy_names_divide_the_slots_equally() {
     for (busy_names, expected) in [(3, 8.0), (7, 4.0), (12, 2.46)] {
         for job_time in [millis(100), millis(800)] {
@@ -221,6 +226,7 @@ fn bulk_work_under_one_name_spares_a_steady_stream() {
 /// The responder can handle 320 a second.
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn ids_in_names_do_not_lower_the_rate() {
     for round_trip in [0, 150] {
         let jobs = Kind {
@@ -234,6 +240,7 @@ fn ids_in_names_do_not_lower_the_rate() {
 
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn sixteen_thousand_names_take_no_more_memory_than_one() {
     let [one, many] = [false, true].map(|has_id| {
         let jobs = Kind {
@@ -249,6 +256,7 @@ fn sixteen_thousand_names_take_no_more_memory_than_one() {
 
 /// Rule: ASK-11
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn simultaneous_bursts_cause_no_warning() {
     for responders in [&[RESPONDER][..], &[RESPONDER, BYSTANDER]] {
         for (round_trip, slowest) in [(0, millis(300)), (150, seconds(1))] {
@@ -267,6 +275,7 @@ fn simultaneous_bursts_cause_no_warning() {
 
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn twice_the_capacity_does_not_lower_the_rate() {
     for (round_trip, loss_percent) in [(0, 0), (150, 0), (0, 5), (150, 5)] {
         let slow = Plan {
@@ -285,6 +294,7 @@ fn twice_the_capacity_does_not_lower_the_rate() {
 
 /// Rule: ASK-10
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn distant_overloaded_peer_spends_its_time_on_queries_that_succeed() {
     for (callers, handler, timeout, rate) in [
         (&[Rate(640)][..], Concurrent(millis(100)), seconds(5), 260),
@@ -296,7 +306,7 @@ fn distant_overloaded_peer_spends_its_time_on_queries_that_succeed() {
             ..Plan::new(callers, 16)
         };
         // The rate of a single run varies by a third.
-        let rates: Vec<_> = distant_lossy_runs(plan).map(|it| it.rate()).collect();
+        let rates: Vec<_> = distant_lossy_runs(plan, 5).map(|it| it.rate()).collect();
         let mean = rates.iter().sum::<u64>() / rates.len() as u64;
         assert!(mean >= rate, "{handler:?} {rates:?}");
     }
@@ -305,6 +315,7 @@ fn distant_overloaded_peer_spends_its_time_on_queries_that_succeed() {
 /// The rate limit allows about 250 of these responses a second, and at least half must be in time.
 /// Rule: ASK-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn late_responses_to_many_callers_do_not_take_the_bandwidth() {
     for load in [Rate(36), Rate(44)] {
         let mut world = World::new(Plan {
@@ -329,8 +340,8 @@ fn many_callers_are_not_refused_while_their_responses_have_time() {
 }
 
 /// Runs a plan with five seeds, at a round-trip time of 150 ms and with 5 % loss.
-fn distant_lossy_runs(plan: Plan) -> impl Iterator<Item = Period> {
-    (1..=5).map(move |seed| {
+fn distant_lossy_runs(plan: Plan, seeds: u32) -> impl Iterator<Item = Period> {
+    (1..=seeds).map(move |seed| {
         let mut world = World::new(Plan {
             seed,
             ..plan.clone().with_link(150, 5)
@@ -348,7 +359,7 @@ fn twice_the_capacity_with_short_timeouts_does_not_lower_the_rate() {
         timeout: seconds(1),
         ..Plan::new(&[Rate(500)], 1_000)
     };
-    for period in distant_lossy_runs(plan) {
+    for period in distant_lossy_runs(plan, repeats(5)) {
         assert!(period.rate() >= 200, "{period:?}");
     }
 }
@@ -361,7 +372,7 @@ fn eight_callers_share_a_peer_at_twice_its_capacity() {
         timeout: seconds(2),
         ..Plan::new(&[Rate(62); 8], 1_000)
     };
-    for period in distant_lossy_runs(plan) {
+    for period in distant_lossy_runs(plan, repeats(5)) {
         let answered = || period.callers().iter().map(|caller| caller.answered);
         let least = answered().min().expect("a caller");
         assert!(

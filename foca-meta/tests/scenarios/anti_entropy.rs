@@ -9,6 +9,7 @@ use crate::support::{Host, addr, all_see, cluster, join, millis, seconds, set, v
 
 /// Rule: META-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn new_member_learns_all_metadata_quickly() {
     let mut network = cluster(200, 1);
     network.run_for(seconds(300));
@@ -24,6 +25,7 @@ fn new_member_learns_all_metadata_quickly() {
 
 /// Rule: META-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn cold_start_with_loss_ends_soon_after_membership_converges() {
     const MEMBERS: u16 = 60;
     let mut lags = Vec::new();
@@ -161,6 +163,7 @@ fn churn_among_members_without_metadata_does_not_reset_the_backoff() {
 ///
 /// Rule: META-5
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn metadata_of_new_member_arrives_soon_after_its_join() {
     let mut network = cluster(100, 4);
     for n in 100..130 {

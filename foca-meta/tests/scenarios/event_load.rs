@@ -236,6 +236,7 @@ fn simultaneous_bursts_reach_every_member_of_a_slow_network() {
 /// Gossip rounds alone would let these exceed the rate limit on responses.
 /// Rule: EVENT-6
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn large_events_are_paced_by_their_size() {
     let mut cluster = Cluster::new(20, Config::fast(), 1);
     cluster.payload_bytes = 1_000;
@@ -259,6 +260,7 @@ fn few_senders_of_large_events_share_the_rate_limit() {
 
 /// Rule: EVENT-6
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn earlier_senders_do_not_slow_down_a_burst() {
     let mut times = [1, 2, 3, 4, 5].map(|seed| {
         let mut cluster = Cluster::new(40, Config::lan(), seed);
@@ -279,6 +281,7 @@ fn earlier_senders_do_not_slow_down_a_burst() {
 /// Three peers request each event from its sender, and twice, because their requests time out.
 /// Rule: EVENT-6
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn sender_slows_down_to_what_it_can_serve() {
     let mut cluster = Cluster::new(10, Config::lan(), 1);
     cluster.payload_bytes = 1_000;
@@ -328,6 +331,7 @@ fn steady_events_are_neither_rejected_nor_counted_as_missed() {
 
 /// Rule: EVENT-2
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn members_that_start_during_a_flood_get_the_later_events() {
     let mut cluster = Cluster::new(5, Config::lan(), 1);
     for round in 1..=6 {
@@ -408,6 +412,7 @@ fn restart_apart(size: u16, clock: u32, events: usize, apart: Duration, seed: u6
 
 /// Rule: EVENT-9
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn events_of_members_that_restarted_apart_reach_an_old_cluster() {
     for (seed, clock) in [(1, 0), (2, 5 << 20)] {
         for (events, apart) in [(1, 0), (1, 30), (200, 30)] {
@@ -526,6 +531,7 @@ fn relay_that_was_paused_with_an_event_in_its_socket_causes_no_duplicate() {
 /// Member 0 sends some of the old events, and so does the frozen member itself.
 /// Rule: EVENT-9
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn restarted_member_does_not_get_the_old_events_of_a_frozen_one() {
     for generation in [1, 2] {
         let mut cluster = old_cluster(5, generation);
@@ -633,6 +639,7 @@ fn old_events_of_a_resumed_member_do_not_delay_new_ones() {
 
 /// Rule: EVENT-6
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn late_sender_gets_an_equal_share() {
     let mut cluster = Cluster::new(20, Config::lan(), 1);
     for senders in 1..=4 {
@@ -645,6 +652,7 @@ fn late_sender_gets_an_equal_share() {
 
 /// Rule: EVENT-7
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn leave_flushes_the_events_that_wait() {
     for delay in [0, 1_000] {
         let mut cluster = Cluster::new(20, Config::lan(), 1);

@@ -160,6 +160,7 @@ fn start_joiner(network: &mut Network<Node>, hosts: &[Rc<RefCell<Host>>], genera
 
 /// Rule: META-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn member_that_joins_ten_thousand_has_all_values_within_five_seconds() {
     let hosts: Vec<_> = (0..REAL_HOSTS)
         .map(|n| Rc::new(RefCell::new(converged_host(n))))

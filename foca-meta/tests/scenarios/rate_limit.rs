@@ -50,6 +50,7 @@ fn busy_member_does_not_delay_quiet_ones() {
 
 /// Rule: META-9
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn members_above_the_limit_take_turns() {
     const MEMBERS: u16 = 100;
     let mut network = converged(MEMBERS);

@@ -23,6 +23,7 @@ fn spread(network: &mut Hosts, len: usize) -> (Duration, u64) {
 
 /// Rule: META-10, META-12
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn repeats_on_a_thin_uplink_are_bounded() {
     // At 64 kbit/s, a datagram outlasts the first timeout of a request. Most runs then take
     // about 16 s and send nine copies for each peer, and the others about 3 s.

@@ -81,6 +81,7 @@ impl Workload {
 
 /// Rule: META-3
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn steady_changes_miss_no_member() {
     STEADY.check(1, 300, seconds(3));
 }

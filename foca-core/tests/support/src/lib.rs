@@ -69,10 +69,25 @@ pub type Cluster<I = Id> = Network<Node<I>>;
 
 pub const SECOND: Duration = Duration::from_secs(1);
 
-/// Returns the number of cases for a property test: `all` in CI, and a quarter of that locally.
+/// Returns whether the gate runs this test.
+fn is_thorough() -> bool {
+    std::env::var_os("FOCA_TEST_THOROUGH").is_some()
+}
+
+/// Returns the number of cases for a property test: `all` in the gate, and else a quarter of that.
 pub fn cases(all: u32) -> u32 {
-    let thorough = std::env::var_os("CI").is_some();
-    if thorough { all } else { all / 4 }
+    if is_thorough() { all } else { all / 4 }
+}
+
+/// Returns how many seeds a slow test tries: `all` in the gate or with a salt, and else a quarter.
+///
+/// Use it only where each seed is checked alone, because a statistical claim needs all of them.
+pub fn repeats(all: u32) -> u32 {
+    if is_thorough() || salt::salt() != 0 {
+        all
+    } else {
+        (all / 4).max(1)
+    }
 }
 
 pub fn addr(n: u16) -> SocketAddr {

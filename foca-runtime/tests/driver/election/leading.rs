@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use foca_core_support::repeats;
 use foca_runtime::{Config, MemberView, NodeId};
 
 use crate::support::sim::{Member, Net};
@@ -66,7 +67,7 @@ fn oldest_worker_leads_alone_until_it_steps_down_or_crashes() {
 
 #[test]
 fn members_that_start_at_once_never_lead_together() {
-    for run in 0..20 {
+    for run in 0..u64::from(repeats(20)) {
         let net = Net::new();
         // Rotate which member is the most senior.
         let generations = [0, 1, 2, 3, 4, 5].map(|n| (n + run) % 6 + 1);

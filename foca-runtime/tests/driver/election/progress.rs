@@ -247,6 +247,7 @@ fn leader_keeps_leading_when_the_host_of_a_follower_fails() {
 }
 
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn leader_keeps_leading_when_a_minority_returns() {
     for seconds in [5, 7, 9, 12, 30] {
         let mut cluster = Cluster::start(5, seconds);

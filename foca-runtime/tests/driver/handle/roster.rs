@@ -174,6 +174,7 @@ fn roster_never_fails_a_name_that_has_moved() {
 
 /// The generations of two hosts come from different clocks, so either may be higher.
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn move_is_no_failure_with_any_pause_tolerance_or_clock() {
     for tolerance in [0, 40, 300] {
         // The new host starts before the old one is suspected, or while it is.

@@ -149,6 +149,7 @@ fn rejecting_firewall_is_named_unless_it_is_brief() {
 
 /// Rule: PROBE-18
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn heavy_loss_partition_and_crash_block_no_link() {
     let log = Log::begin();
     let net = Net::new();

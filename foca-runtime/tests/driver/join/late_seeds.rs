@@ -77,6 +77,7 @@ fn lone_leaders(config: &Config, delay: Duration, is_cut_off: bool) -> usize {
 
 /// Rule: JOIN-13
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn no_node_leads_alone_if_its_network_or_seed_appears_within_the_join_timeout() {
     for config in [Config::lan(), Config::wan()] {
         for delay in delays() {

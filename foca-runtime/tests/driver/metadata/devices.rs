@@ -39,6 +39,7 @@ fn run(net: &Net, members: &mut [Member], limit: Duration, is_done: impl Fn() ->
 /// The two newcomers must not take their agreement for a sign that they have all tags.
 /// Rule: META-15
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn newcomers_that_join_through_devices_are_ready_with_all_tags() {
     let slow = Config::lan().with_probe_period(20 * SECOND).unwrap();
     for config in [Config::lan(), Config::wan(), Config::fast(), slow] {

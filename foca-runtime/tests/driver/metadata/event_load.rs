@@ -57,6 +57,7 @@ fn simultaneous_bursts_log_no_warning() {
 
 /// Rule: EVENT-2
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn steady_events_log_no_warning() {
     for per_step in [5, 10] {
         assert_quiet(3, 27 * SECOND, |step, n| {

@@ -326,6 +326,7 @@ fn redials_max(faults: &[Fault], seed: u64) -> usize {
 }
 
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn faults_cost_healthy_connections_few_dials() {
     use Fault::{Loss, Outage, Pause, Resets, Slow};
 

@@ -52,6 +52,7 @@ fn assert_moves(
 }
 
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn planned_moves_take_under_a_second() {
     for profile in ["lan", "wan", "fast"] {
         assert_moves(profile, THREE, 0..500, 1, |it| {
@@ -136,6 +137,7 @@ fn service_that_is_broken_on_one_host_settles_on_another() {
 }
 
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn service_that_is_broken_everywhere_does_not_spin() {
     for hosts in [THREE, FIVE] {
         for lifetime in [0, 1_000, 2_500, 4_200] {
