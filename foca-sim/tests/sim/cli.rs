@@ -7,6 +7,8 @@ fn foca_sim(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_foca-sim"));
     command
         .args(arguments)
+        .env("NO_COLOR", "1")
+        .env_remove("COLUMNS")
         .output()
         .expect("failed to spawn foca-sim")
 }

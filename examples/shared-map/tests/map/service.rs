@@ -24,7 +24,7 @@ pub fn command(seeds: &[&str], snapshot: &Path) -> Command {
 /// Returns a path in an empty directory.
 pub fn new_path(name: &str) -> PathBuf {
     let name = format!("shared-map-{name}");
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.d"));
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name} files"));
     let _ = fs::remove_dir_all(&directory);
     fs::create_dir_all(&directory).expect("a directory");
     directory.join(name)

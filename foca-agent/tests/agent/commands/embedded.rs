@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
 use crate::support::client::{TestCluster, cli};
-use crate::support::harness::{TIMEOUT, wait_until};
+use crate::support::harness::{TIMEOUT, temporary_directory, wait_until};
 
 async fn serve_cli(node: &Handle, directory: &Path) -> io::Result<()> {
     DirBuilder::new()
@@ -49,7 +49,7 @@ impl Application {
         let joining = join(addrs, |config| config.cluster(cluster).name("app1"));
         let (node, _) = runtime.block_on(joining).expect("a node");
         // Socket paths must be short.
-        let parent = tempfile::tempdir().expect("a directory");
+        let parent = temporary_directory();
         Self {
             runtime,
             node,

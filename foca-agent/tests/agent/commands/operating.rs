@@ -8,8 +8,8 @@ use std::{fs, thread};
 
 use serde_json::Value;
 
-use crate::support::client::{TestCluster, cli, cli_output};
-use crate::support::harness::{Agent, TIMEOUT, directory, wait_until};
+use crate::support::client::{TestCluster, cli, cli_args, cli_output};
+use crate::support::harness::{Agent, TIMEOUT, directory, temporary_directory, wait_until};
 use crate::support::http::get;
 
 /// Returns the sorted first words of the lines that a successful command prints.
@@ -120,7 +120,7 @@ fn keys_warns_about_a_member_that_left() {
 
 #[test]
 fn leave_fails_if_the_agent_keeps_running() {
-    let temporary = tempfile::tempdir().expect("a directory");
+    let temporary = temporary_directory();
     let socket = temporary.path().join("agent.sock");
     let listener = UnixListener::bind(&socket).expect("a socket");
     let (code, error) = thread::scope(|scope| {
@@ -326,15 +326,16 @@ fn keys_follows_a_rotation_over_tcp() {
         (3, new, "reported: one key"),
     ] {
         fs::write(&a_file, &secrets).expect("a file");
-        let expect = format!("keys --expect {}", a_file.display());
-        let (code, _, error) = cli_output(&a_socket, &expect);
+        let expect = ["keys", "--expect", a_file.to_str().expect("UTF-8")];
+        let (code, _, error) = cli_args(&a_socket, &expect);
         assert!(code == 1 && error.contains("not in use on a, b"), "{error}");
         assert_eq!(cli(&a_socket, "reload").0, 0);
         check(1, &format!("reported: step {step} is in progress"));
         fs::write(&b_file, &secrets).expect("a file");
         assert_eq!(cli(&b_socket, "reload").0, 0);
         check(0, complete);
-        assert_eq!(cli(&a_socket, &expect).0, 0);
+        let (code, _, error) = cli_args(&a_socket, &expect);
+        assert_eq!((code, &*error), (0, ""));
     }
     fs::write(&a_file, "short").expect("a file");
     let (code, error) = cli(&a_socket, "reload");

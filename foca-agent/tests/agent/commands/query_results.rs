@@ -12,7 +12,7 @@ use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
 use crate::support::client::{QUERY_TIMEOUT_SECONDS, TestCluster, cli, cli_output};
-use crate::support::harness::{Agent, HANG_TIMEOUT, TIMEOUT};
+use crate::support::harness::{Agent, HANG_TIMEOUT, TIMEOUT, temporary_directory};
 
 /// An agent, and a library member named `app` whose queries the test handles.
 struct Pair {
@@ -200,7 +200,7 @@ fn panicking_handler_is_not_reported_as_missing() {
 
 #[test]
 fn command_without_a_response_may_have_taken_effect() {
-    let temporary = tempfile::tempdir().expect("a directory");
+    let temporary = temporary_directory();
     let socket = temporary.path().join("agent.sock");
     let listener = UnixListener::bind(&socket).expect("a socket");
     // Reads a request up to the end of its JSON body, and closes the connection.

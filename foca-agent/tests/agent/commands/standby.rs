@@ -16,7 +16,7 @@ use std::time::Duration;
 use crate::support::client::{TestCluster, cli, cli_output};
 use crate::support::harness::{
     HANG_TIMEOUT, KillOnDrop, Lines, TIMEOUT, bound_addr, command, launcher, run_to_completion,
-    signal, wait_until,
+    signal, temporary_directory, wait_until,
 };
 
 const AGENT: &str = env!("CARGO_BIN_EXE_foca-agent");
@@ -43,7 +43,7 @@ impl Wrapper {
     }
 
     fn spawn(mut command: Command) -> Self {
-        let directory = tempfile::tempdir().expect("a directory");
+        let directory = temporary_directory();
         let (reader, writer) = std::io::pipe().expect("a pipe");
         command
             .current_dir(&directory)

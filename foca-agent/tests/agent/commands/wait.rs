@@ -11,7 +11,9 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use crate::support::client::{TestCluster, cli};
-use crate::support::harness::{KillOnDrop, Lines, TIMEOUT, command, wait_until};
+use crate::support::harness::{
+    KillOnDrop, Lines, TIMEOUT, command, temporary_directory, wait_until,
+};
 
 /// A short path for a control socket, which is removed on drop.
 struct Socket {
@@ -21,7 +23,7 @@ struct Socket {
 
 impl Socket {
     fn new() -> Self {
-        let directory = tempfile::tempdir().expect("a directory");
+        let directory = temporary_directory();
         Self {
             path: directory.path().join("agent.sock"),
             _directory: directory,

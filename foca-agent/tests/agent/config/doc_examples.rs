@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::harness::{TIMEOUT, command, directory, run_to_completion};
+use crate::support::harness::{TIMEOUT, command, directory, launcher, run_to_completion};
 
 /// Pages whose TOML blocks are all agent configuration.
 const PAGES: [&str; 4] = [
@@ -83,7 +83,7 @@ fn rotation_script_sends_whole_secret_files_or_nothing() {
         }
         let function = format!("roll() {{{body}").replace("foca-agent", "agent");
         let mocks = format!("ssh() {{ cat >>sent; }}; agent() {{ return {agent_status}; }}");
-        let mut shell = std::process::Command::new("sh");
+        let mut shell = launcher("sh");
         shell.args(["-c", &format!("{mocks}\n{function}\nroll {files}")]);
         shell.current_dir(&directory);
         let succeeded = run_to_completion(TIMEOUT, shell).status.success();

@@ -1,11 +1,10 @@
 //! Configuration files: `--config`, `--check` and reloading.
 
 use std::fs;
-use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
+use crate::support::harness::{Agent, TIMEOUT, command, directory, launcher, run_to_completion};
 
 const UNKNOWN_KEY: &str = "unknown key zone: `foca-agent run --help` lists the options";
 
@@ -71,7 +70,7 @@ fn config_file_is_checked_loaded_and_reloaded() {
 
     // A reload that blocks on a FIFO without a writer must not prevent shutdown.
     fs::remove_file(&config).expect("the path exists");
-    let made = Command::new("mkfifo").arg(&config).status();
+    let made = launcher("mkfifo").arg(&config).status();
     assert!(made.expect("a pipe").success());
     agent.signal("HUP");
     sleep(Duration::from_millis(300));

@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use crate::support::harness::{TIMEOUT, command, directory, has_tool, run_to_completion};
+use crate::support::harness::{TIMEOUT, command, directory, has_tool, launcher, run_to_completion};
 
 /// Completes the last argument with the function that the script in `$0` registers.
 const COMPLETE: &str = r#"
@@ -101,7 +101,7 @@ fn bash_completes_commands_options_and_values() {
         ("foca-agent query load --dry", "--dry-run"),
         ("foca-agent completions z", "zsh"),
     ] {
-        let mut bash = Command::new("bash");
+        let mut bash = launcher("bash");
         bash.args(["-c", COMPLETE]).arg(&script);
         bash.args(line.split(' '));
         assert_eq!(stdout(bash).trim_end(), expected, "{line}");
@@ -116,7 +116,7 @@ fn man_pages_list_every_command_and_option() {
     let pages = directory("man").join("man1");
     stdout(command(&["man", pages.to_str().expect("UTF-8")]));
     let render = |page: &str| {
-        let mut groff = Command::new("groff");
+        let mut groff = launcher("groff");
         // Plain text without hyphenation, and with warnings.
         groff.args(["-man", "-Tascii", "-P-cbou", "-rHY=0", "-ww"]);
         groff.arg(pages.join(format!("{page}.1")));

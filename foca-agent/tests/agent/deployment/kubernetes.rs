@@ -3,13 +3,12 @@
 #[cfg(target_os = "linux")]
 mod pods;
 
-use std::process::Command;
 use std::sync::OnceLock;
 
 use serde_json::Value;
 
 use crate::support::harness::{
-    HANG_TIMEOUT, command, directory, has_tool, is_in_namespace, run_to_completion,
+    HANG_TIMEOUT, command, directory, has_tool, is_in_namespace, launcher, run_to_completion,
 };
 
 const TO_JSON: &str =
@@ -29,7 +28,7 @@ impl Manifest {
     /// Parses a manifest. Call [`has_pyyaml`] first.
     fn load(file: &str) -> Self {
         let path = format!("{}/{file}", env!("CARGO_MANIFEST_DIR"));
-        let mut python = Command::new("python3");
+        let mut python = launcher("python3");
         python.args(["-c", TO_JSON, &path]);
         let parsed = run_to_completion(HANG_TIMEOUT, python);
         let mut objects: Value = serde_json::from_slice(&parsed.stdout).expect("YAML");

@@ -71,7 +71,7 @@ impl Follower {
 impl Drop for Follower {
     fn drop(&mut self) {
         let kill = format!("kill -s KILL -- -{}", self.shell.id());
-        let _ = Command::new("sh").args(["-c", &kill]).status();
+        let _ = launcher("sh").args(["-c", &kill]).status();
         let _ = self.shell.wait();
     }
 }

@@ -13,7 +13,7 @@ use std::time::Instant;
 use crate::support::client::QUERY_TIMEOUT_SECONDS;
 use crate::support::harness::{
     Agent, HANG_TIMEOUT, KillOnDrop, TIMEOUT, command, directory, has_tool, launcher,
-    run_to_completion, wait_for_text,
+    run_to_completion, temporary_directory, wait_for_text,
 };
 use crate::support::namespace::{agent, is_isolated, run};
 
@@ -69,7 +69,8 @@ fn wait_for_notification(socket: &UnixDatagram, prefix: &str) -> String {
 #[test]
 fn systemd_is_notified_of_each_state() {
     let directory = directory("systemd");
-    let path = directory.join("notify");
+    let sockets = temporary_directory();
+    let path = sockets.path().join("notify");
     let path_socket = UnixDatagram::bind(&path).expect("a socket");
     let name = format!("foca-agent-test-{}", std::process::id());
     let abstract_addr = SocketAddr::from_abstract_name(&name).expect("short");
@@ -119,11 +120,11 @@ fn unit_file_is_valid() {
         return;
     }
     // `systemd-analyze` requires the unit's executables to exist.
-    let installed = env!("CARGO_BIN_EXE_foca-agent");
+    let installed = concat!("'", env!("CARGO_BIN_EXE_foca-agent"), "'");
     let unit = UNIT.replace("/usr/local/bin/foca-agent", installed);
     let path = directory("unit").join("foca-agent.service");
     fs::write(&path, unit).expect("a file");
-    let mut verify = Command::new("systemd-analyze");
+    let mut verify = launcher("systemd-analyze");
     verify.args(["verify", "--man=no"]).arg(&path);
     let output = run_to_completion(TIMEOUT, verify);
     let report = String::from_utf8_lossy(&output.stderr);
@@ -139,7 +140,7 @@ fn unit_file_has_a_low_exposure() {
     if !has_tool("systemd 250", &offline) {
         return;
     }
-    let mut security = Command::new("systemd-analyze");
+    let mut security = launcher("systemd-analyze");
     security
         .args(["security", "--offline=true"])
         .arg(format!("--threshold={EXPOSURE_MAX}"))
@@ -301,7 +302,7 @@ fn missing_route_is_shown_and_does_not_hold_up_the_boot() {
 #[test]
 fn unit_reloads_its_own_agent_with_any_control_setting() {
     let directory = directory("unit-reload");
-    let runtime = tempfile::tempdir().expect("a directory");
+    let runtime = temporary_directory();
     let runtime = runtime.path();
     let config = directory.join("agent.toml");
     let write = |text: &str| fs::write(&config, format!("bind = '127.0.0.1:0'\n{text}"));
@@ -312,11 +313,9 @@ fn unit_reloads_its_own_agent_with_any_control_setting() {
         let mut run = command(&["run", "--config", config.to_str().expect("UTF-8")]);
         run.env("RUNTIME_DIRECTORY", runtime).current_dir(runtime);
         // Only systemd sets this. Containers that share the directory must not link their PID 1.
-        if control == container {
-            run.env_remove("INVOCATION_ID")
-        } else {
-            run.env("INVOCATION_ID", "1")
-        };
+        if control != container {
+            run.env("INVOCATION_ID", "1");
+        }
         Agent::spawn(run, directory.join("members"))
     });
     let reload = |agent: &Agent| {
@@ -354,7 +353,7 @@ fn add_system_calls(name: &str, calls: &mut BTreeSet<String>) {
     if !calls.insert(name.to_owned()) || !name.starts_with('@') {
         return;
     }
-    let mut list = Command::new("systemd-analyze");
+    let mut list = launcher("systemd-analyze");
     list.args(["syscall-filter", name]);
     let output = run_to_completion(TIMEOUT, list);
     for line in String::from_utf8_lossy(&output.stdout).lines() {

@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use crate::support::client::cli;
-use crate::support::harness::{Agent, HANG_TIMEOUT, TIMEOUT, command, directory, wait_until};
+use crate::support::harness::{
+    Agent, HANG_TIMEOUT, TIMEOUT, command, directory, temporary_directory, wait_until,
+};
 use crate::support::http::get;
 
 const OLD_LIST: &str = "127.0.0.9:1\n";
@@ -66,7 +68,7 @@ fn old_lists_stay_until_the_agent_is_ready() {
 fn new_lists_are_complete_when_the_agent_reports_ready() {
     for report in ["/readyz", "wait", "systemd"] {
         // A socket's path must be short.
-        let temporary = tempfile::tempdir().expect("a directory");
+        let temporary = temporary_directory();
         let directory = temporary.path();
         let systemd = UnixDatagram::bind(directory.join("notify")).expect("a socket");
         systemd.set_nonblocking(true).expect("a socket");

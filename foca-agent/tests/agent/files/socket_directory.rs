@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::harness::{Agent, TIMEOUT, run_to_completion};
+use crate::support::harness::{Agent, TIMEOUT, launcher, run_to_completion};
 use crate::support::http::wait_for_faults;
 use crate::support::namespace::{bind_mount, is_isolated, run};
 
@@ -24,7 +24,7 @@ fn restrict_file_system() {
 
 /// Returns a command for the agent binary that runs as `uid`, with an empty environment.
 fn command(uid: u32, line: &str) -> Command {
-    let mut command = Command::new(PROGRAM);
+    let mut command = launcher(PROGRAM);
     command.args(line.split(' ')).env_clear().current_dir("/");
     command.uid(uid).gid(uid);
     command

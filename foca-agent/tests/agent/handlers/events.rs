@@ -2,13 +2,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 
 use crate::support::client::{TestCluster, cli, cli_output};
 use crate::support::harness::{
-    Agent, TIMEOUT, command, directory, run_to_completion, runtime_directory, wait_until,
+    Agent, TIMEOUT, command, directory, launcher, run_to_completion, runtime_directory, wait_until,
 };
 
 /// A typical serf handler script.
@@ -23,7 +23,7 @@ fn under_serf(directory: &Path, event: &str, input: &str) -> String {
     let (out, lines) = (directory.join("serf"), directory.join("lines"));
     let _ = fs::remove_file(&out);
     fs::write(&lines, input).expect("a file");
-    let mut shell = Command::new("/bin/sh");
+    let mut shell = launcher("/bin/sh");
     shell.args(["-c", SERF_HANDLER]).env("OUT", &out);
     shell.env("SERF_EVENT", event).env("SERF_SELF_NAME", "lb1");
     shell.env("SERF_SELF_ROLE", "lb");
@@ -272,7 +272,7 @@ fn orphans_are_reaped_by_pid_1() {
     // Three orphans: one exits, one is killed by a real-time signal, and one by the timeout.
     let script = "(true &); (sh -c 'kill -40 $$' &); sleep 100 | cat";
     let slow = serde_json::json!({"on": "member-join", "run": script, "timeout": "1s"});
-    let mut run = crate::support::harness::launcher("unshare");
+    let mut run = launcher("unshare");
     run.args([
         "--pid",
         "--fork",

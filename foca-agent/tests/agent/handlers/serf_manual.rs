@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::support::client::{TestCluster, cli, cli_output};
-use crate::support::harness::{Agent, TIMEOUT, directory, run_to_completion, wait_until};
+use crate::support::harness::{Agent, TIMEOUT, directory, launcher, run_to_completion, wait_until};
 
 /// Leaves time to detect several crashes on a loaded machine.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -37,9 +37,10 @@ fn start_with_example(
         .skip(1);
     let mut blocks = blocks.filter_map(|rest| rest.split("```").next());
     let example = blocks.find(|block| block.contains(marker)).expect(marker);
+    let agent = concat!("'", env!("CARGO_BIN_EXE_foca-agent"), "'");
     let example = example
-        .replace("foca-agent", env!("CARGO_BIN_EXE_foca-agent"))
-        .replace("/etc/serf", files.to_str().expect("UTF-8"));
+        .replace("foca-agent", agent)
+        .replace("/etc/serf", &format!("'{}'", files.display()));
     let config = files.join("agent.toml");
     fs::write(&config, example).expect("a file");
     let config = config.to_str().expect("UTF-8");
@@ -239,7 +240,7 @@ fn combined_handler_keeps_names_that_share_their_first_word() {
     let page = include_str!("../../../../docs/SERF.md");
     let (_, rest) = page.split_once("members=$(").expect("the command");
     let (awk, _) = rest.split_once(")\n").expect("its end");
-    let mut shell = std::process::Command::new("sh");
+    let mut shell = launcher("sh");
     shell.args([
         "-c",
         &format!(r"printf 'web 1\ta\nweb 2\tb\nweb 2\tc\n' | {awk} | sort"),

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use crate::support::client::cli_output;
 use crate::support::harness::{
-    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, signal, wait_until,
+    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, signal, temporary_directory, wait_until,
 };
 
 /// Spawns `command` with a full socket as its stderr, and returns the end that drains it.
@@ -82,7 +82,7 @@ fn no_line_is_lost_if_stderr_is_non_blocking() {
 
 #[test]
 fn failed_writes_are_counted() {
-    let temporary = tempfile::tempdir().expect("a directory");
+    let temporary = temporary_directory();
     let socket = temporary.path().join("agent.sock");
     let mut run = command(&["run", "127.0.0.1:0", "--control"]);
     run.arg(&socket);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::support::harness::{
-    Agent, HANG_TIMEOUT, TIMEOUT, command, directory, run_to_completion,
+    Agent, HANG_TIMEOUT, TIMEOUT, command, directory, run_to_completion, temporary_directory,
 };
 
 /// The timeout of a query whose duration no test is about, because a busy machine can exceed the
@@ -14,10 +14,15 @@ pub(crate) const QUERY_TIMEOUT_SECONDS: u64 = 120;
 ///
 /// A query without `--timeout` gets [`QUERY_TIMEOUT_SECONDS`].
 pub(crate) fn cli_output(agent: &Path, line: &str) -> (i32, String, String) {
-    let arguments: Vec<&str> = line.split(' ').collect();
-    let mut client_run = command(&arguments);
+    cli_args(agent, &line.split(' ').collect::<Vec<_>>())
+}
+
+/// Runs a client command like [`cli_output`], with arguments that may have spaces, such as paths.
+pub(crate) fn cli_args(agent: &Path, arguments: &[&str]) -> (i32, String, String) {
+    let mut client_run = command(arguments);
     client_run.env("FOCA_AGENT", agent);
-    let timeout = if arguments[0] == "query" && !line.contains("--timeout") {
+    let has_timeout = arguments.iter().any(|it| it.starts_with("--timeout"));
+    let timeout = if arguments[0] == "query" && !has_timeout {
         client_run.arg(format!("--timeout={QUERY_TIMEOUT_SECONDS}s"));
         HANG_TIMEOUT
     } else {
@@ -54,7 +59,7 @@ impl TestCluster {
     pub(crate) fn new(cluster: &'static str) -> Self {
         Self {
             cluster,
-            sockets: tempfile::tempdir().expect("a directory"),
+            sockets: temporary_directory(),
             directory: directory(cluster),
         }
     }

@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex, Once};
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-use tokio::signal::unix::SignalKind;
+use nix::sys::signal::Signal;
+use nix::sys::stat::{Mode, umask};
+use tempfile::TempDir;
 
 /// The default timeout for a condition in a test.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
@@ -23,13 +25,30 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The environment variable that marks a test process inside its own network namespace.
 pub(crate) const INSIDE: &str = "FOCA_TEST_IS_ISOLATED";
 
+/// The only variables that children inherit. The last one is for coverage reports.
+const INHERITED: [&str; 5] = [
+    "PATH",
+    "TMPDIR",
+    "LD_LIBRARY_PATH",
+    "DYLD_FALLBACK_LIBRARY_PATH",
+    "LLVM_PROFILE_FILE",
+];
+
+/// Starts the name of every scratch directory. It has a space, as the path of a checkout may.
+const SCRATCH_PREFIX: &str = "a ";
+
 pub(crate) fn is_in_namespace() -> bool {
     env::var_os(INSIDE).is_some()
 }
 
 /// Returns the directory in which agents create their default control sockets.
 pub(crate) fn runtime_directory() -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).join("run")
+    scratch_path("run")
+}
+
+fn scratch_path(name: &str) -> PathBuf {
+    prepare();
+    Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{SCRATCH_PREFIX}{name}"))
 }
 
 /// Returns a command for the agent binary with a clean environment.
@@ -39,39 +58,47 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
     command
 }
 
-/// Returns a command with a clean environment, for a program that starts the agent.
+/// Returns a command with a clean environment, for a tool or a program that starts the agent.
 pub(crate) fn launcher(program: &str) -> Command {
-    reset_sighup_for_children();
+    prepare();
     let mut command = Command::new(program);
     command
-        .env_remove("RUST_LOG")
-        .env_remove("FOCA_SECRET")
-        .env_remove("FOCA_REQUIRE_SECRET")
-        .env_remove("CREDENTIALS_DIRECTORY")
-        .env_remove("NO_COLOR")
-        .env_remove("NOTIFY_SOCKET")
-        .env_remove("FOCA_AGENT")
+        .env_clear()
+        .envs(env::vars_os().filter(|(name, _)| INHERITED.iter().any(|it| name == it)))
         .env("RUNTIME_DIRECTORY", runtime_directory())
         .stdin(Stdio::null());
     command
 }
 
-/// Under `nohup`, agents would inherit the ignored SIGHUP. A handler protects this process just as
-/// well, but `exec` resets it to the default action.
-fn reset_sighup_for_children() {
+/// Runs before a test creates a file or a process, so that neither depends on the user's shell.
+fn prepare() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let probe = Command::new("sh").args(["-c", "kill -s HUP $$"]).status();
-        if probe.expect("a shell").success() {
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_io()
-                .build()
-                .expect("a runtime");
-            let _guard = runtime.enter();
-            // Tokio never removes a handler.
-            drop(tokio::signal::unix::signal(SignalKind::hangup()).expect("a handler"));
-        }
+        umask(Mode::S_IWGRP | Mode::S_IWOTH);
+        reset_signals_for_children();
     });
+}
+
+/// Children would inherit ignored signals, such as SIGHUP under `nohup` or SIGINT in a background
+/// job. A handler protects this process just as well, but `exec` resets it to the default action.
+fn reset_signals_for_children() {
+    use Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGUSR1, SIGUSR2};
+
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_io()
+        .build()
+        .expect("a runtime");
+    let _guard = runtime.enter();
+    for signal in [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGUSR1, SIGUSR2] {
+        // A shell cannot trap a signal that it inherits as ignored.
+        let number = signal as i32;
+        let is_ignored = format!("trap 'exit 1' {number}; kill -{number} $$; exit 0");
+        let probe = Command::new("sh").args(["-c", &is_ignored]).status();
+        if probe.expect("a shell").success() {
+            // Tokio never removes a handler.
+            drop(tokio::signal::unix::signal(number.into()).expect("a handler"));
+        }
+    }
 }
 
 /// Returns whether the command `probe` succeeds. If not, reports the test as skipped, or panics if
@@ -83,7 +110,7 @@ pub(crate) fn has_tool(tool: &str, probe: &[&str]) -> bool {
 
 pub(crate) fn check_tool(tool: &str, probe: &[&str], is_required: bool) -> bool {
     // `env` turns a missing program into an exit code.
-    let mut command = Command::new("env");
+    let mut command = launcher("env");
     command.args(probe);
     if run_to_completion(HANG_TIMEOUT, command).status.success() {
         return true;
@@ -159,10 +186,16 @@ pub(crate) fn signal(pid: u32, name: &str) {
 
 /// Creates an empty scratch directory for one test.
 pub(crate) fn directory(test: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
+    let path = scratch_path(test);
     let _ = fs::remove_dir_all(&path);
     fs::create_dir_all(&path).expect("a directory for tests");
     path
+}
+
+/// Creates a scratch directory outside the checkout, whose path is short enough for sockets.
+pub(crate) fn temporary_directory() -> TempDir {
+    prepare();
+    TempDir::with_prefix(SCRATCH_PREFIX).expect("a directory")
 }
 
 /// The output of a process, collected line by line on a thread. Dropping it fails the test if the

@@ -6,8 +6,8 @@ use std::time::Duration;
 use std::{env, fs, thread};
 
 use crate::support::harness::{
-    HANG_TIMEOUT, INSIDE, TIMEOUT, check_tool, command, is_in_namespace, run_to_completion,
-    runtime_directory,
+    HANG_TIMEOUT, INSIDE, TIMEOUT, check_tool, command, is_in_namespace, launcher,
+    run_to_completion, runtime_directory,
 };
 
 /// Timeout of a whole test inside a namespace.
@@ -57,6 +57,7 @@ pub(crate) fn is_isolated() -> bool {
     // The test runner names each thread after its test.
     let thread = thread::current();
     let name = thread.name().expect("the name of the test");
+    // Unlike an agent, the inner test keeps the variables that configure tests.
     let mut unshare = Command::new(UNSHARE[0]);
     unshare
         .args(&UNSHARE[1..])
@@ -77,7 +78,7 @@ pub(crate) fn is_isolated() -> bool {
 
 /// Runs a shell command and asserts that it succeeds.
 pub(crate) fn run(line: &str) {
-    let mut shell = Command::new("sh");
+    let mut shell = launcher("sh");
     shell.args(["-c", line]);
     let output = run_to_completion(HANG_TIMEOUT, shell);
     assert!(output.status.success(), "{line}: {output:?}");
@@ -85,7 +86,7 @@ pub(crate) fn run(line: &str) {
 
 /// Bind-mounts `file` over `target` in this test's mount namespace.
 pub(crate) fn bind_mount(file: &Path, target: &str) {
-    run(&format!("mount --bind '{}' {target}", file.display()));
+    run(&format!("mount --bind '{}' '{target}'", file.display()));
 }
 
 /// Returns `foca-agent run` with the arguments in `line`, and without a control socket.

@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use super::{AGENT, ALONE, STUBBORN, Wrapper};
-use crate::support::harness::{HANG_TIMEOUT, launcher, signal, wait_until};
+use crate::support::harness::{HANG_TIMEOUT, launcher, signal, temporary_directory, wait_until};
 use crate::support::namespace::{is_isolated, run};
 
 /// Returns the processes whose command line starts with `prefix`.
@@ -262,7 +262,7 @@ fn start_needs_the_file_of_the_command_but_not_that_of_the_wrapper() {
     if !is_isolated() {
         return;
     }
-    let directory = tempfile::tempdir().expect("a directory");
+    let directory = temporary_directory();
     let path = directory.path().display();
     run(&format!(
         "cd '{path}' && cp '{AGENT}' agent && echo 'exit 7' | tee kept gone"

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{Manifest, NAMESPACE, has_pyyaml, list, text};
 use crate::support::harness::{
-    KillOnDrop, Lines, TIMEOUT, has_tool, run_to_completion, wait_until,
+    KillOnDrop, Lines, TIMEOUT, has_tool, launcher, run_to_completion, wait_until,
 };
 use crate::support::namespace::{is_isolated, run};
 
@@ -93,7 +93,7 @@ impl<'a> Pod<'a> {
     /// Returns a command that runs its arguments in the pod, as PID 1 and without privileges.
     fn command(&self) -> Command {
         let security = &self.manifest.pod()["securityContext"];
-        let mut command = Command::new("nsenter");
+        let mut command = launcher("nsenter");
         command
             .arg(format!("--net=/run/netns/{}", self.name))
             .args(["unshare", "--pid", "--fork", "--mount-proc"])
