@@ -16,6 +16,9 @@ use support::{
     without_local_health,
 };
 
+/// Only guards against an endless loop, so it allows for a very busy machine.
+const HANG_TIMEOUT: Duration = Duration::from_secs(600);
+
 fn configs() -> [Config; 2] {
     on_both_wires(&without_local_health(&Config::simple()))
 }
@@ -359,7 +362,7 @@ fn assert_terminates(config: Config) {
         }
         done.send(()).expect("receiver is alive");
     });
-    let result = wait.recv_timeout(Duration::from_secs(20));
+    let result = wait.recv_timeout(HANG_TIMEOUT);
     assert_eq!(result, Ok(()), "{settings:?}");
     worker.join().expect("node thread panicked");
 }
@@ -374,6 +377,6 @@ fn timeout_at_max_instant_returns() {
             fixture.node.handle_timeout(Instant::MAX);
             done.send(()).expect("receiver is alive");
         });
-        assert_eq!(wait.recv_timeout(Duration::from_secs(20)), Ok(()));
+        assert_eq!(wait.recv_timeout(HANG_TIMEOUT), Ok(()));
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use foca_runtime::{Config, Event, Handle, NodeConfig, NodeId, PostcardCodec};
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))

@@ -15,7 +15,8 @@ use foca_runtime_tokio::{
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+/// Allows for a busy machine, but not for the minute after which `ready` stops waiting.
+const TIMEOUT: Duration = Duration::from_secs(50);
 
 fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))

@@ -155,7 +155,7 @@ mod tests {
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Transports};
     use tokio::time::sleep;
 
-    const TIMEOUT: Duration = Duration::from_secs(20);
+    const TIMEOUT: Duration = Duration::from_secs(120);
 
     #[tokio::test]
     async fn defunct_node_stops_the_agent() {

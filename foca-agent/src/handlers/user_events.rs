@@ -195,7 +195,7 @@ mod tests {
                     query.respond(status).expect("a short response");
                 }
             };
-            let ask = handle.query(&me, "check", b"", Duration::from_secs(20));
+            let ask = handle.query(&me, "check", b"", Duration::from_secs(120));
             let (result, ()) = tokio::join!(ask, with_timeout(serve));
             let text = b"out\n".to_vec();
             assert_eq!(
@@ -222,7 +222,7 @@ mod tests {
         let tasks = [(); 9].map(|()| {
             let handle = handle.clone();
             tokio::spawn(async move {
-                let time_limit = Duration::from_secs(20);
+                let time_limit = Duration::from_secs(120);
                 handle
                     .query(&handle.identity(), "load", b"", time_limit)
                     .await

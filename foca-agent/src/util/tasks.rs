@@ -35,10 +35,10 @@ impl Tasks {
     }
 }
 
-/// Awaits `future` in a test, and panics if that takes longer than 20 s.
+/// Awaits `future` in a test, and panics if it hangs.
 #[cfg(test)]
 pub(crate) async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
-    let deadline = std::time::Duration::from_secs(20);
+    let deadline = std::time::Duration::from_secs(120);
     tokio::time::timeout(deadline, future)
         .await
         .expect("timed out")

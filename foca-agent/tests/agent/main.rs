@@ -2,6 +2,7 @@
 
 #![cfg(unix)]
 
+mod alone;
 mod cluster;
 mod commands;
 mod config;

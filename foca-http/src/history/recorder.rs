@@ -276,7 +276,7 @@ mod tests {
                 .any(MemberView::is_pending)
             {}
         };
-        tokio::time::timeout(Duration::from_secs(20), settled)
+        tokio::time::timeout(Duration::from_secs(120), settled)
             .await
             .expect("timed out");
         recorder.poll_events(&mut Context::from_waker(Waker::noop()));

@@ -172,7 +172,7 @@ mod tests {
         let start = Instant::now();
         let mut names = Vec::new();
         while names.len() < count {
-            assert!(start.elapsed() < Duration::from_secs(20), "{names:?}");
+            assert!(start.elapsed() < Duration::from_secs(120), "{names:?}");
             match lookup.poll(&mut Context::from_waker(Waker::noop())) {
                 Some((name, found)) => names.push((name, found.ok().map(|addrs| addrs.len()))),
                 None => thread::sleep(Duration::from_millis(1)),

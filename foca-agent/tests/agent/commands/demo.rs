@@ -4,15 +4,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use crate::support::harness::{
-    KillOnDrop, Lines, TIMEOUT, command, run_to_completion, signal, wait_until,
+    HANG_TIMEOUT, KillOnDrop, Lines, TIMEOUT, command, run_to_completion, signal, wait_until,
 };
 
 #[test]
 fn demo_reports_all_measurements() {
-    let output = run_to_completion(
-        Duration::from_secs(40),
-        command(&["demo", "--members", "3"]),
-    );
+    let output = run_to_completion(HANG_TIMEOUT, command(&["demo", "--members", "3"]));
     let stdout = String::from_utf8(output.stdout).expect("UTF-8");
     let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(0), "{stdout}{stderr}");

@@ -184,26 +184,6 @@ fn wait_for_identical_views(agent: &Path) {
     });
 }
 
-#[test]
-fn fifty_members_respond_within_the_timeout() {
-    let cluster = TestCluster::new("fifty");
-    let (first, first_socket) = cluster.start("m1", &[]);
-    let seed = first.addr.to_string();
-    let start = |n| cluster.start(&format!("m{n}"), &["-a", &seed]);
-    let _others: Vec<_> = std::thread::scope(|scope| {
-        let starting: Vec<_> = (2..=50).map(|n| scope.spawn(move || start(n))).collect();
-        let others = starting
-            .into_iter()
-            .map(|thread| thread.join().expect("no panic"));
-        others.collect()
-    });
-    assert_eq!(cli(&first_socket, "wait 50 --timeout 20s").0, 0);
-    // The command fails unless every member responds within the timeout.
-    let (code, responses, error) = cli_output(&first_socket, "query _status --timeout 15s --json");
-    assert_eq!(code, 0, "{error}{responses}");
-    assert_eq!(responses.lines().count(), 50, "{responses}");
-}
-
 /// Posts a query directly to the control socket, bypassing the CLI's validation.
 fn post_query(agent: &Path, body: &str) -> String {
     let mut stream = UnixStream::connect(agent).expect("the socket");

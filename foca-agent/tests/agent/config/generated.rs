@@ -3,7 +3,9 @@
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use crate::support::harness::{TIMEOUT, command, directory, has_tool, launcher, run_to_completion};
+use crate::support::harness::{
+    HANG_TIMEOUT, command, directory, has_tool, launcher, run_to_completion,
+};
 
 /// Completes the last argument with the function that the script in `$0` registers.
 const COMPLETE: &str = r#"
@@ -20,7 +22,7 @@ const RENEW: &str = "FOCA_RENEW=1 cargo test --test agent command_reference";
 
 /// Runs a command that must succeed without a warning, and returns its output.
 fn stdout(command: Command) -> String {
-    let output = run_to_completion(TIMEOUT, command);
+    let output = run_to_completion(HANG_TIMEOUT, command);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && stderr.is_empty(), "{stderr}");
     String::from_utf8(output.stdout).expect("UTF-8")
@@ -83,7 +85,7 @@ fn every_shell_completes_the_options_of_subcommands() {
             assert!(script.contains(option), "{shell} lacks {option}");
         }
     }
-    let unknown = run_to_completion(TIMEOUT, command(&["completions", "csh"]));
+    let unknown = run_to_completion(HANG_TIMEOUT, command(&["completions", "csh"]));
     assert_eq!(unknown.status.code(), Some(2));
 }
 
@@ -141,7 +143,7 @@ fn man_pages_list_every_command_and_option() {
 
 #[test]
 fn unwritable_man_directory_is_an_error() {
-    let output = run_to_completion(TIMEOUT, command(&["man", "/dev/null/man1"]));
+    let output = run_to_completion(HANG_TIMEOUT, command(&["man", "/dev/null/man1"]));
     let error = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(1));
     assert!(error.contains("cannot write man pages to"), "{error}");

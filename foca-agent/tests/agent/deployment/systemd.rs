@@ -126,7 +126,7 @@ fn unit_file_is_valid() {
     fs::write(&path, unit).expect("a file");
     let mut verify = launcher("systemd-analyze");
     verify.args(["verify", "--man=no"]).arg(&path);
-    let output = run_to_completion(TIMEOUT, verify);
+    let output = run_to_completion(HANG_TIMEOUT, verify);
     let report = String::from_utf8_lossy(&output.stderr);
     assert!(
         output.status.success() && !report.contains("foca-agent.service"),
@@ -145,7 +145,7 @@ fn unit_file_has_a_low_exposure() {
         .args(["security", "--offline=true"])
         .arg(format!("--threshold={EXPOSURE_MAX}"))
         .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/foca-agent.service"));
-    let output = run_to_completion(TIMEOUT, security);
+    let output = run_to_completion(HANG_TIMEOUT, security);
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{report}");
 }
@@ -355,7 +355,7 @@ fn add_system_calls(name: &str, calls: &mut BTreeSet<String>) {
     }
     let mut list = launcher("systemd-analyze");
     list.args(["syscall-filter", name]);
-    let output = run_to_completion(TIMEOUT, list);
+    let output = run_to_completion(HANG_TIMEOUT, list);
     for line in String::from_utf8_lossy(&output.stdout).lines() {
         add_system_calls(line.trim(), calls);
     }

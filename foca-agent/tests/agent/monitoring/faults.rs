@@ -1,18 +1,10 @@
 //! Lasting faults in `info` and `/metrics`.
 
 use std::fs;
-use std::path::Path;
 
-use crate::support::client::{TestCluster, cli, cli_output};
-use crate::support::harness::{TIMEOUT, command, directory, run_to_completion, wait_until};
+use crate::support::client::{TestCluster, cli, cli_output, fault_lines};
+use crate::support::harness::{TIMEOUT, directory, wait_until};
 use crate::support::http::{get, wait_for_faults};
-
-fn fault_lines(socket: &Path) -> Vec<String> {
-    let (_, info) = cli(socket, "info");
-    assert!(info.contains("\nready"), "{info}");
-    let faults = info.lines().filter_map(|line| line.strip_prefix("fault: "));
-    faults.map(str::to_owned).collect()
-}
 
 #[test]
 fn unwritable_files_are_faults_until_they_are_written() {
@@ -115,31 +107,4 @@ fn info_shows_why_datagrams_are_rejected() {
     wait_until(TIMEOUT, "info names the cause", || {
         cli(&socket, "info").1.contains(&line).then_some(())
     });
-}
-
-#[test]
-fn pem_secret_is_a_fault_until_it_is_rotated_out() {
-    let cluster = TestCluster::new("pem-fault");
-    let path = directory("pem-fault-files").join("secret");
-    let pem = "-----BEGIN PRIVATE KEY-----\nnot a real private key\n-----END PRIVATE KEY-----\n";
-    let key = "1".repeat(64) + "\n";
-    fs::write(&path, pem).expect("a file");
-    let secret = ["--secret-file", path.to_str().expect("UTF-8")];
-    let check = command(&[&["run", "127.0.0.1:0", "--check"], &secret[..]].concat());
-    let check = run_to_completion(TIMEOUT, check);
-    let log = String::from_utf8_lossy(&check.stderr);
-    assert!(
-        check.status.success() && log.contains("is a PEM header"),
-        "{log}"
-    );
-
-    let (agent, socket) = cluster.start("a", &[secret, ["--http", "127.0.0.1:0"]].concat());
-    let header = pem.lines().next().expect("a line");
-    for step in [format!("{key}{header}"), key] {
-        wait_for_faults(&agent, &["public_secret"]);
-        assert!(fault_lines(&socket)[0].contains("Change the secret"));
-        fs::write(&path, step).expect("a file");
-        assert_eq!(cli(&socket, "reload").0, 0);
-    }
-    wait_for_faults(&agent, &[]);
 }

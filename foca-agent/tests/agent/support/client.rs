@@ -47,6 +47,14 @@ pub(crate) fn cli(agent: &Path, line: &str) -> (i32, String) {
     (code, text)
 }
 
+/// Returns the faults that `info` lists for a ready agent.
+pub(crate) fn fault_lines(socket: &Path) -> Vec<String> {
+    let (_, info) = cli(socket, "info");
+    assert!(info.contains("\nready"), "{info}");
+    let faults = info.lines().filter_map(|line| line.strip_prefix("fault: "));
+    faults.map(str::to_owned).collect()
+}
+
 /// A factory for agents of one cluster. Their control sockets are in a temporary directory, because
 /// socket paths must be short.
 pub(crate) struct TestCluster {

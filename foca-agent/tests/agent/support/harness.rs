@@ -12,6 +12,8 @@ use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, umask};
 use tempfile::TempDir;
 
+use crate::support::machine;
+
 /// The default timeout for a condition in a test.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -70,13 +72,15 @@ pub(crate) fn launcher(program: &str) -> Command {
     command
 }
 
-/// Runs before a test creates a file or a process, so that neither depends on the user's shell.
+/// Runs before a test creates a file or a process, so that neither depends on the user's shell or
+/// disturbs a test that runs alone.
 fn prepare() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         umask(Mode::S_IWGRP | Mode::S_IWOTH);
         reset_signals_for_children();
     });
+    machine::share();
 }
 
 /// Children would inherit ignored signals, such as SIGHUP under `nohup` or SIGINT in a background
@@ -130,20 +134,23 @@ fn missing_tool_fails_where_it_is_required() {
 }
 
 /// Polls until the closure returns a value. Panics with the description `what` on timeout.
-pub(crate) fn wait_until<T>(
-    timeout: Duration,
-    what: &str,
-    mut poll: impl FnMut() -> Option<T>,
-) -> T {
-    let start = Instant::now();
+pub(crate) fn wait_until<T>(timeout: Duration, what: &str, poll: impl FnMut() -> Option<T>) -> T {
+    poll_until(timeout, poll)
+        .unwrap_or_else(|| panic!("timed out after {timeout:?} waiting for: {what}"))
+}
+
+/// Polls until the closure returns a value. Returns `None` on timeout.
+pub(crate) fn poll_until<T>(timeout: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T> {
+    let mut waited = Duration::ZERO;
     loop {
-        if let Some(found) = poll() {
+        let start = Instant::now();
+        let found = poll();
+        if found.is_some() || waited >= timeout {
             return found;
         }
-        assert!(
-            start.elapsed() < timeout,
-            "timed out after {timeout:?} waiting for: {what}"
-        );
+
+        // If this thread wakes late, the agents were starved too, so that time does not count.
+        waited += start.elapsed() + POLL_INTERVAL;
         thread::sleep(POLL_INTERVAL);
     }
 }

@@ -3,5 +3,6 @@
 pub(crate) mod client;
 pub(crate) mod harness;
 pub(crate) mod http;
+pub(crate) mod machine;
 #[cfg(target_os = "linux")]
 pub(crate) mod namespace;

@@ -230,7 +230,7 @@ fn unresolved_seeds_are_a_fault_until_one_resolves() {
         // The lookup runs on a thread, in real time.
         let start = Instant::now();
         while member.handle.prometheus().contains(series) != is_faulty {
-            assert!(start.elapsed() < 20 * SECOND, "{is_faulty}");
+            assert!(start.elapsed() < 120 * SECOND, "{is_faulty}");
             net.run(&mut [&mut seed, &mut member], SECOND);
         }
     }

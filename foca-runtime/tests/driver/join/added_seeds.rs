@@ -77,7 +77,7 @@ fn added_name_is_resolved() {
     // The lookup runs on a thread, in real time.
     let start = Instant::now();
     while statuses(&a) != [SeedStatus::Active] {
-        assert!(start.elapsed() < 20 * SECOND);
+        assert!(start.elapsed() < 120 * SECOND);
         net.run(&mut [&mut a, &mut b], SECOND / 10);
     }
 }

@@ -2,15 +2,25 @@
 
 use super::{ALONE, STUBBORN, Wrapper};
 use crate::support::harness::{HANG_TIMEOUT, bound_addr, wait_until};
+use crate::support::machine::run_alone;
 
 /// Runs `stop` on the active one of three hosts. Returns that, its heir and the third.
 fn hand_over(script: &str, stop: impl Fn(&Wrapper)) -> [Wrapper; 3] {
-    // A busy machine can stall a host, which rightly loses the lease.
-    let has_heir = |hosts: &[Wrapper; 3]| hosts[1].count("starts the command at once") > 0;
-    (0..4)
-        .map(|_| move_service(script, &stop))
-        .find(has_heir)
-        .expect("a handover")
+    for _ in 0..4 {
+        let hosts = move_service(script, &stop);
+        let has_logged = |text| hosts[1].count(text) > 0;
+        wait_until(HANG_TIMEOUT, "the heir's copy starts or stops", || {
+            (has_logged("started") || has_logged("stopping the command")).then_some(())
+        });
+        if has_logged("starts the command at once") && !has_logged("stopping the command") {
+            return hosts;
+        }
+
+        // The other tests can stall a host, which rightly loses the lease.
+        eprintln!("{:#?}", hosts.map(|host| host.output.snapshot()));
+        run_alone();
+    }
+    panic!("no handover");
 }
 
 fn move_service(script: &str, stop: impl Fn(&Wrapper)) -> [Wrapper; 3] {
