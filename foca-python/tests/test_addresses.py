@@ -23,7 +23,7 @@ for n in 0 1; do ip link set eth$n up; ip addr add 10.$n.0.5/24 dev eth$n; done
 def host(run: Callable[..., Program]) -> Callable[[str], Program]:
     """Start a Python program on a host with the addresses 10.0.0.5 and 10.1.0.5."""
     if subprocess.run(["env", *UNSHARE, NETWORK], check=False).returncode != 0:
-        assert "FOCA_TEST_NAMESPACES" not in os.environ
+        assert "FOCA_TEST_NO_SKIP" not in os.environ
         pytest.skip("needs root, `unshare` and `ip`")
     python = [*UNSHARE, NETWORK + 'exec "$@"', "sh", sys.executable, "-c"]
     return lambda code: run(*python, PRELUDE + code)

@@ -29,7 +29,7 @@ def test_lost_warnings_are_counted() -> None:
     # Use a network namespace, so that DNS lookups reach no server.
     isolated = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     if not shutil.which("unshare") or subprocess.run([*isolated, "true"], check=False).returncode:
-        assert "FOCA_TEST_NAMESPACES" not in os.environ
+        assert "FOCA_TEST_NO_SKIP" not in os.environ
         pytest.skip("needs root, `unshare` and `ip`")
     command = [*isolated, sys.executable, "-c", UNREAD_LOG]
     program = subprocess.run(command, capture_output=True, text=True, timeout=50, check=True)

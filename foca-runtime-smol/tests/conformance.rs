@@ -1,5 +1,8 @@
 //! The conformance suite on smol and on async-std.
 
+#[cfg(target_os = "linux")]
+#[path = "../../foca-runtime-tokio/tests/skip/mod.rs"]
+mod skip;
 #[path = "../../foca-runtime-tokio/tests/tcp/mod.rs"]
 mod tcp;
 mod transport;
@@ -80,6 +83,9 @@ mod async_std_executor {
 #[cfg(target_os = "linux")]
 #[test]
 fn refused_datagrams_are_reported() {
+    if !skip::has_icmp_errors() {
+        return;
+    }
     foca_runtime::testing::refused_datagrams_are_reported(&Smol);
     foca_runtime::testing::refused_datagrams_are_reported(&AsyncStd);
 }

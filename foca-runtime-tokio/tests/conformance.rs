@@ -1,5 +1,7 @@
 //! The conformance suite on the current-thread and multi-thread runtimes, and custom transports.
 
+#[cfg(target_os = "linux")]
+mod skip;
 mod tcp;
 mod transport;
 
@@ -62,6 +64,9 @@ mod multi_thread {
 #[cfg(target_os = "linux")]
 #[test]
 fn refused_datagrams_are_reported() {
+    if !skip::has_icmp_errors() {
+        return;
+    }
     for builder in [Builder::new_current_thread(), Builder::new_multi_thread()] {
         foca_runtime::testing::refused_datagrams_are_reported(&Tokio::on(builder));
     }

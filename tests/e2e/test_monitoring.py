@@ -156,7 +156,7 @@ def readmes():
     versions = {"current": (ROOT / "foca-http/README.md").read_text()}
     show = ["git", "-C", ROOT, "show", f"{RELEASE_WITH_NAME_LABEL}:foca-http/README.md"]
     released = subprocess.run(
-        show, stdout=subprocess.PIPE, encoding="utf-8", check=os.environ.get("CI") == "true"
+        show, stdout=subprocess.PIPE, encoding="utf-8", check="FOCA_TEST_NO_SKIP" in os.environ
     )
     if released.returncode == 0:
         versions[RELEASE_WITH_NAME_LABEL] = released.stdout

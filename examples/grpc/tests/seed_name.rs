@@ -29,7 +29,7 @@ fn is_isolated() -> bool {
     let probe = unshare().args(["ip", "link"]).output();
     if !probe.is_ok_and(|output| output.status.success()) {
         let reason = "needs root, `unshare` and `ip`";
-        assert!(env::var_os("FOCA_TEST_NAMESPACES").is_none(), "{reason}");
+        assert!(env::var_os("FOCA_TEST_NO_SKIP").is_none(), "{reason}");
         // Written directly, because the test runner hides what `eprintln!` prints.
         let _ = writeln!(io::stderr(), "skipped: {name} {reason}");
         return false;

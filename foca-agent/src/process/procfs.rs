@@ -82,7 +82,7 @@ fn children(parent: Pid) -> Vec<Pid> {
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
-    use std::io::Read as _;
+    use std::io::{Read as _, Write as _, stderr};
     use std::os::unix::fs::symlink;
     use std::process::{Command, Stdio};
 
@@ -98,6 +98,14 @@ mod tests {
 
     #[test]
     fn child_of_any_thread_is_found_whatever_its_name() {
+        if !Path::new("/proc/thread-self/children").exists() {
+            let reason = "finding descendants needs /proc/thread-self/children";
+            assert!(std::env::var_os("FOCA_TEST_NO_SKIP").is_none(), "{reason}");
+            // Written directly, because the test runner hides what `eprintln!` prints.
+            let _ = writeln!(stderr(), "skipped: {reason}");
+            return;
+        }
+
         let directory = tempfile::tempdir().unwrap();
         let program = directory.path().join("a) S 1 1 1 (\n");
         symlink("/bin/sh", &program).unwrap();

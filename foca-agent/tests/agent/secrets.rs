@@ -336,7 +336,8 @@ fn out_of_memory_in_key_derivation_is_an_error() {
     } else {
         24_576
     };
-    let line = format!("ulimit -v {kib}; exec \"$0\" run 127.0.0.1:0");
+    // gVisor counts the whole stack, used or not.
+    let line = format!("ulimit -s 2048; ulimit -v {kib}; exec \"$0\" run 127.0.0.1:0");
     command
         .args(["-c", &line, env!("CARGO_BIN_EXE_foca-agent")])
         .env("FOCA_SECRET", "correct horse battery staple");

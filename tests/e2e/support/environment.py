@@ -15,9 +15,9 @@ METRICS_SIMULATOR = str(ROOT / (os.getenv("FOCA_SIM_METRICS") or TARGET / "debug
 
 
 def require(what: str, is_present: object) -> None:
-    """Skips the test if something is missing, or fails it in CI."""
+    """Skips the test if something is missing, or fails it in the gate."""
     if not is_present:
-        (pytest.fail if os.getenv("CI") == "true" else pytest.skip)(f"needs {what}")
+        (pytest.fail if "FOCA_TEST_NO_SKIP" in os.environ else pytest.skip)(f"needs {what}")
 
 
 def code_block(page: str, language: str, prefix: str) -> str:

@@ -8,6 +8,20 @@ use std::{env, fs, thread};
 
 use crate::service::{Service, assert_fails, command, new_path};
 
+/// Returns whether `probe` succeeds. If not, reports the test as skipped, or in the gate panics.
+fn has(what: &str, probe: &mut Command) -> bool {
+    if probe.output().is_ok_and(|output| output.status.success()) {
+        return true;
+    }
+
+    assert!(env::var_os("FOCA_TEST_NO_SKIP").is_none(), "needs {what}");
+    let thread = thread::current();
+    let name = thread.name().expect("a test");
+    // Written directly, because the test runner hides what `eprintln!` prints.
+    let _ = writeln!(io::stderr(), "skipped: {name} needs {what}");
+    false
+}
+
 /// Runs the calling test again in new network and mount namespaces, and returns `true` there.
 fn is_isolated() -> bool {
     if env::var_os("IN_NAMESPACES").is_some() {
@@ -22,12 +36,7 @@ fn is_isolated() -> bool {
         command.args(["--net", "--mount"]).env("IN_NAMESPACES", "1");
         command
     };
-    let probe = unshare().args(["ip", "link"]).output();
-    if !probe.is_ok_and(|output| output.status.success()) {
-        let reason = "needs root, `unshare` and `ip`";
-        assert!(env::var_os("FOCA_TEST_NAMESPACES").is_none(), "{reason}");
-        // Written directly, because the test runner hides what `eprintln!` prints.
-        let _ = writeln!(io::stderr(), "skipped: {name} {reason}");
+    if !has("root, `unshare` and `ip`", unshare().args(["ip", "link"])) {
         return false;
     }
 
@@ -77,7 +86,7 @@ fn lock_file_of_another_user_is_used_or_named() {
 
 #[test]
 fn directory_that_cannot_be_synced_is_tolerated_unlike_a_disk_error() {
-    if !is_isolated() {
+    if !has("strace", Command::new("strace").arg("true")) || !is_isolated() {
         return;
     }
     let path = new_path("unsynced");

@@ -18,6 +18,7 @@ use crate::support::harness::{
     wait_until,
 };
 use crate::support::http::{get, send};
+use crate::support::probe::has_terminal_interrupt;
 
 /// A running `foca-agent lead sh -c SCRIPT`.
 struct Line {
@@ -238,6 +239,9 @@ fn signal_cancels_the_step_down() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs util-linux")]
 fn ctrl_c_reaches_the_command_once() {
+    if !has_terminal_interrupt() {
+        return;
+    }
     let cluster = TestCluster::new("lead-terminal");
     let (_agent, socket) = candidate(&cluster, "a", &[]);
     // Two signals can merge, so `lead` is stopped until the terminal's has been handled.

@@ -18,6 +18,7 @@ use crate::support::harness::{
     HANG_TIMEOUT, KillOnDrop, Lines, TIMEOUT, bound_addr, command, launcher, run_to_completion,
     signal, temporary_directory, wait_until,
 };
+use crate::support::probe::{has_half_close_events, has_terminal_interrupt};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_foca-agent");
 const ALONE: &str = "standby 127.0.0.1:0 --election=service --quorum=1";
@@ -89,6 +90,9 @@ impl Wrapper {
 
 #[test]
 fn service_moves_when_its_wrapper_is_killed() {
+    if !has_half_close_events() {
+        return;
+    }
     let line = "standby 127.0.0.1:0 --election=service --quorum=2";
     let first = Wrapper::start(line, STUBBORN);
     let seed = bound_addr(&first.wait_for("listening on")).expect("an address");
@@ -110,6 +114,9 @@ fn service_moves_when_its_wrapper_is_killed() {
 
 #[test]
 fn command_stops_without_leadership_and_returns_with_it() {
+    if !has_half_close_events() {
+        return;
+    }
     let wrapper = Wrapper::start(&format!("{ALONE} --control=sock"), STUBBORN);
     wrapper.wait_for("started");
     wrapper.cli("tags election=");
@@ -125,6 +132,9 @@ fn command_stops_without_leadership_and_returns_with_it() {
 
 #[test]
 fn host_leads_while_the_command_drains() {
+    if !has_half_close_events() {
+        return;
+    }
     let script = "trap 'echo got HUP' HUP; trap 'echo got TERM' TERM; sleep 600 & \
                   echo started with [$FOCA_SECRET]; until [ -e done ]; do sleep 0.1; done; exit 7";
     let wrapper = Wrapper::start(&format!("{ALONE} --control=sock"), script);
@@ -150,6 +160,9 @@ fn host_leads_while_the_command_drains() {
 
 #[test]
 fn private_socket_is_hidden_and_removed() {
+    if !has_half_close_events() {
+        return;
+    }
     let mut wrapper = Wrapper::start("standby 127.0.0.1:0 --election=a --quorum=2", "");
     wrapper.wait_for("may be running nowhere, because there is no leader");
     let entries = |path: &Path| fs::read_dir(path).expect("a directory").flatten();
@@ -162,6 +175,9 @@ fn private_socket_is_hidden_and_removed() {
 
 #[test]
 fn wrapper_that_has_lost_its_socket_does_not_keep_the_lead() {
+    if !has_half_close_events() {
+        return;
+    }
     let wrapper = Wrapper::start(ALONE, STUBBORN);
     wrapper.wait_for("started");
     fs::remove_dir_all(&wrapper.directory).expect("a directory");
@@ -177,6 +193,9 @@ fn wrapper_that_has_lost_its_socket_does_not_keep_the_lead() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs util-linux")]
 fn ctrl_c_reaches_the_children_of_a_shell() {
+    if !has_half_close_events() || !has_terminal_interrupt() {
+        return;
+    }
     let job = r#"trap : INT; cat; sh -c "echo started; exec sleep 600"; exit 9"#;
     let shell = format!(r#"exec "$AGENT" {ALONE} -- sh -c '{job}'"#);
     let mut terminal = launcher("script");

@@ -3,9 +3,8 @@
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use crate::support::harness::{
-    HANG_TIMEOUT, command, directory, has_tool, launcher, run_to_completion,
-};
+use crate::support::harness::{HANG_TIMEOUT, command, directory, launcher, run_to_completion};
+use crate::support::probe::has_tool;
 
 /// Completes the last argument with the function that the script in `$0` registers.
 const COMPLETE: &str = r#"

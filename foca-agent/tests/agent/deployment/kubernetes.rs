@@ -3,13 +3,12 @@
 #[cfg(target_os = "linux")]
 mod pods;
 
-use std::sync::OnceLock;
-
 use serde_json::Value;
 
 use crate::support::harness::{
-    HANG_TIMEOUT, command, directory, has_tool, is_in_namespace, launcher, run_to_completion,
+    HANG_TIMEOUT, command, directory, is_in_namespace, launcher, run_to_completion,
 };
+use crate::support::probe::has_tool;
 
 const TO_JSON: &str =
     "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";
@@ -81,12 +80,10 @@ impl Manifest {
     }
 }
 
-/// Returns whether manifests can be parsed. It asks Python only once, because that starts slowly.
+/// Returns whether manifests can be parsed.
 fn has_pyyaml() -> bool {
-    static FOUND: OnceLock<bool> = OnceLock::new();
-    let find = || has_tool("PyYAML", &["python3", "-c", "import yaml"]);
-    // The process that created the namespace has asked.
-    is_in_namespace() || *FOUND.get_or_init(find)
+    // Python starts slowly, and the process that created the namespace has asked.
+    is_in_namespace() || has_tool("PyYAML", &["python3", "-c", "import yaml"])
 }
 
 fn text(value: &Value) -> &str {

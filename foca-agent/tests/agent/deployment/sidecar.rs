@@ -10,8 +10,9 @@ use serde_json::{Value, json};
 
 use crate::support::client::{QUERY_TIMEOUT_SECONDS, TestCluster, cli, cli_output};
 use crate::support::harness::{
-    HANG_TIMEOUT, TIMEOUT, directory, has_tool, launcher, run_to_completion, wait_until,
+    HANG_TIMEOUT, TIMEOUT, directory, launcher, run_to_completion, wait_until,
 };
+use crate::support::probe::has_tool;
 
 /// Returns a shell that runs one function of the recipe.
 fn recipe(socket: &Path, function: &str) -> Command {

@@ -12,10 +12,11 @@ use std::time::Instant;
 
 use crate::support::client::QUERY_TIMEOUT_SECONDS;
 use crate::support::harness::{
-    Agent, HANG_TIMEOUT, KillOnDrop, TIMEOUT, command, directory, has_tool, launcher,
-    run_to_completion, temporary_directory, wait_for_text,
+    Agent, HANG_TIMEOUT, KillOnDrop, TIMEOUT, command, directory, launcher, run_to_completion,
+    temporary_directory, wait_for_text,
 };
 use crate::support::namespace::{agent, is_isolated, run};
+use crate::support::probe::has_tool;
 
 const UNIT: &str = include_str!("../../../foca-agent.service");
 

@@ -13,10 +13,10 @@ use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
 use tokio::{runtime, task, time};
 
 use crate::support::harness::{
-    Agent, KillOnDrop, Lines, TIMEOUT, directory, has_tool, launcher, signal, wait_for_text,
-    wait_until,
+    Agent, KillOnDrop, Lines, TIMEOUT, directory, launcher, signal, wait_for_text, wait_until,
 };
 use crate::support::namespace::{agent, is_isolated, outcome, replace_etc, run};
+use crate::support::probe::has_tool;
 
 fn addr(text: &str) -> SocketAddr {
     text.parse().expect(text)

@@ -15,8 +15,9 @@ use nix::sys::socket::{
     sockopt::ReuseAddr,
 };
 
-use crate::support::harness::{Agent, TIMEOUT, command, directory, has_tool};
+use crate::support::harness::{Agent, TIMEOUT, command, directory};
 use crate::support::namespace::is_isolated;
+use crate::support::probe::has_tool;
 
 /// How long the port stays closed.
 const SECOND: Duration = Duration::from_secs(1);

@@ -5,6 +5,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
+use crate::support::skip::has_icmp_errors;
 
 /// The tolerance is far longer than the timeout of the test, so only ICMP can explain the `Down`.
 #[test]
@@ -31,6 +32,10 @@ fn stopped_agent_stays_listed_until_it_is_killed() {
     sleep(Duration::from_secs(3));
     for agent in [&seed, &peer] {
         assert_eq!(agent.file().lines().count(), 3, "{:?}", agent.log());
+    }
+
+    if !has_icmp_errors() {
+        return;
     }
     victim.kill();
     for agent in [&seed, &peer] {

@@ -13,6 +13,7 @@ use crate::support::client::{TestCluster, cli, cli_output};
 use crate::support::harness::{
     Agent, KillOnDrop, Lines, TIMEOUT, bound_addr, command, directory, launcher, wait_until,
 };
+use crate::support::probe::has_terminal_hangup;
 
 /// The graceful leave timeout, plus a margin for a loaded machine.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(6);
@@ -250,6 +251,9 @@ impl Drop for PidFile {
 
 #[test]
 fn closed_terminal_stops_the_agent() {
+    if cfg!(target_os = "linux") && !has_terminal_hangup() {
+        return;
+    }
     let directory = directory("terminal");
     let secret = directory.join("secret");
     fs::write(&secret, "correct horse battery staple").expect("a file");

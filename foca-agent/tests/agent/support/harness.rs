@@ -1,6 +1,6 @@
 //! Helpers that spawn agents, capture their output and wait for conditions.
 
-use std::io::{self, BufRead as _, BufReader, Read, Write as _};
+use std::io::{BufRead as _, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
@@ -103,34 +103,6 @@ fn reset_signals_for_children() {
             drop(tokio::signal::unix::signal(number.into()).expect("a handler"));
         }
     }
-}
-
-/// Returns whether the command `probe` succeeds. If not, reports the test as skipped, or panics if
-/// `CI=true`.
-pub(crate) fn has_tool(tool: &str, probe: &[&str]) -> bool {
-    let is_ci = env::var_os("CI").is_some_and(|value| value == "true");
-    check_tool(tool, probe, is_ci)
-}
-
-pub(crate) fn check_tool(tool: &str, probe: &[&str], is_required: bool) -> bool {
-    // `env` turns a missing program into an exit code.
-    let mut command = launcher("env");
-    command.args(probe);
-    if run_to_completion(HANG_TIMEOUT, command).status.success() {
-        return true;
-    }
-    let thread = thread::current();
-    let test = thread.name().unwrap_or("a test");
-    assert!(!is_required, "{test} needs {tool}");
-    // Written directly, because the macros' output is captured.
-    let _ = writeln!(io::stderr(), "skipped: {test} needs {tool}");
-    false
-}
-
-#[test]
-#[should_panic(expected = "needs a missing tool")]
-fn missing_tool_fails_where_it_is_required() {
-    check_tool("a missing tool", &["/nonexistent/tool"], true);
 }
 
 /// Polls until the closure returns a value. Panics with the description `what` on timeout.

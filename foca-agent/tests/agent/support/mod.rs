@@ -6,3 +6,6 @@ pub(crate) mod http;
 pub(crate) mod machine;
 #[cfg(target_os = "linux")]
 pub(crate) mod namespace;
+pub(crate) mod probe;
+#[path = "../../../../foca-runtime-tokio/tests/skip/mod.rs"]
+pub(crate) mod skip;

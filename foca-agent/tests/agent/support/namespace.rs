@@ -6,9 +6,10 @@ use std::time::Duration;
 use std::{env, fs, thread};
 
 use crate::support::harness::{
-    HANG_TIMEOUT, INSIDE, TIMEOUT, check_tool, command, is_in_namespace, launcher,
-    run_to_completion, runtime_directory,
+    HANG_TIMEOUT, INSIDE, TIMEOUT, command, is_in_namespace, launcher, run_to_completion,
+    runtime_directory,
 };
+use crate::support::probe::has_tool;
 
 /// Timeout of a whole test inside a namespace.
 const TEST_TIMEOUT: Duration = Duration::from_secs(600);
@@ -23,9 +24,6 @@ const UNSHARE: [&str; 7] = [
     "--kill-child",
     "--mount-proc",
 ];
-
-/// The environment variable that makes missing namespace support a failure instead of a skip.
-const REQUIRED: &str = "FOCA_TEST_NAMESPACES";
 
 /// Re-runs the current test in new network, mount and PID namespaces, with loopback up and its own
 /// directory for control sockets.
@@ -45,12 +43,10 @@ pub(crate) fn is_isolated() -> bool {
     }
 
     let test = env::current_exe().expect("the path of the tests");
-    let probe = [&UNSHARE[..], &["ip", "link", "set", "lo", "up"]].concat();
-    if !check_tool(
-        "root, `unshare` and `ip`",
-        &probe,
-        env::var_os(REQUIRED).is_some(),
-    ) {
+    // A sandbox can have namespaces, but lack the routes and settings that the tests change.
+    let setup = "ip link set lo up && ip route add default dev lo && cd /proc/sys/net/ipv4/neigh";
+    let probe = [&UNSHARE[..], &["sh", "-c", setup]].concat();
+    if !has_tool("root, `unshare`, `ip` and configurable routes", &probe) {
         return false;
     }
 

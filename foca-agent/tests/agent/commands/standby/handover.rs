@@ -3,6 +3,11 @@
 use super::{ALONE, STUBBORN, Wrapper};
 use crate::support::harness::{HANG_TIMEOUT, bound_addr, wait_until};
 use crate::support::machine::run_alone;
+use crate::support::probe::{has_child_lists, has_half_close_events};
+
+fn can_hand_over() -> bool {
+    has_half_close_events() && has_child_lists()
+}
 
 /// Runs `stop` on the active one of three hosts. Returns that, its heir and the third.
 fn hand_over(script: &str, stop: impl Fn(&Wrapper)) -> [Wrapper; 3] {
@@ -45,6 +50,9 @@ fn take(hosts: &mut Vec<Wrapper>, text: &str) -> Wrapper {
 
 #[test]
 fn one_heir_starts_once_the_last_descendant_has_ended() {
+    if !can_hand_over() {
+        return;
+    }
     // The lock's last holder has left the group, and outlives the command.
     let lock = tempfile::NamedTempFile::new().expect("a file");
     let job = r#"trap "sleep 0.3; exit" TERM; sleep 600 & echo started; wait"#;
@@ -64,6 +72,9 @@ fn one_heir_starts_once_the_last_descendant_has_ended() {
 
 #[test]
 fn host_that_loses_the_lead_passes_its_lease_and_stands_by() {
+    if !can_hand_over() {
+        return;
+    }
     let [active, ..] = hand_over("echo started; exec sleep 600", |it| {
         drop(it.cli("tags election="))
     });
@@ -73,6 +84,9 @@ fn host_that_loses_the_lead_passes_its_lease_and_stands_by() {
 
 #[test]
 fn crash_passes_a_lease_unless_the_heir_has_just_started() {
+    if !can_hand_over() {
+        return;
+    }
     let [_, heir, _third] = hand_over("echo started; exit 3", |_| {});
     let (code, log) = heir.finish();
     assert!(
@@ -83,6 +97,9 @@ fn crash_passes_a_lease_unless_the_heir_has_just_started() {
 
 #[test]
 fn wrapper_logs_why_it_passes_no_lease() {
+    if !can_hand_over() {
+        return;
+    }
     let cases = [
         (STUBBORN, "SIGKILL"),
         ("echo started; exec sleep 600", "no quorum"),

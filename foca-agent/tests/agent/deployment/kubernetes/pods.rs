@@ -9,9 +9,10 @@ use serde_json::Value;
 
 use super::{Manifest, NAMESPACE, has_pyyaml, list, text};
 use crate::support::harness::{
-    KillOnDrop, Lines, TIMEOUT, has_tool, launcher, run_to_completion, wait_until,
+    KillOnDrop, Lines, TIMEOUT, launcher, run_to_completion, wait_until,
 };
 use crate::support::namespace::{is_isolated, run};
+use crate::support::probe::has_tool;
 
 /// The pod network of one address family.
 struct Network {
