@@ -78,21 +78,19 @@ fn prepare() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         umask(Mode::S_IWGRP | Mode::S_IWOTH);
-        reset_signals_for_children();
+        // An async test could not start a second runtime on its own thread.
+        let reset = thread::spawn(reset_signals_for_children);
+        reset.join().expect("no panic");
     });
     machine::share();
 }
 
 /// Children would inherit ignored signals, such as SIGHUP under `nohup` or SIGINT in a background
 /// job. A handler protects this process just as well, but `exec` resets it to the default action.
-fn reset_signals_for_children() {
+#[tokio::main(flavor = "current_thread")]
+async fn reset_signals_for_children() {
     use Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGUSR1, SIGUSR2};
 
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_io()
-        .build()
-        .expect("a runtime");
-    let _guard = runtime.enter();
     for signal in [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGUSR1, SIGUSR2] {
         // A shell cannot trap a signal that it inherits as ignored.
         let number = signal as i32;
