@@ -259,6 +259,9 @@ mod tests {
     /// The environment variable that marks a test's child process.
     const CHILD: &str = "FOCA_TEST_OWNS_LOG";
 
+    /// Only guards against a hang, so it allows for a very busy machine.
+    const HANG_TIMEOUT: Duration = Duration::from_secs(600);
+
     /// Returns a command that runs one test again, in a process whose logger it can install.
     fn child(test: &str) -> Command {
         let mut command = Command::new(std::env::current_exe().expect("a path"));
@@ -290,7 +293,7 @@ mod tests {
             let stall = io::stderr().lock();
             (0..3_000).for_each(|n| warn!("{n:01000}"));
             drop(stall);
-            return flush();
+            return QUEUE.get().expect("a queue").flush(HANG_TIMEOUT);
         }
         let counts = line_counts("every_line_is_written");
         assert_eq!(counts.iter().sum::<u32>(), 3_000);
@@ -314,7 +317,7 @@ mod tests {
             let queue = QUEUE.get_or_init(|| LogQueue::new(write_slowly, &LOG_LINES_DROPPED));
             log_through_queue(LogFormat::Json);
             warn!("first");
-            return queue.flush(Duration::from_secs(60));
+            return queue.flush(HANG_TIMEOUT);
         }
         let counts = line_counts("report_of_dropped_lines");
         assert_eq!(counts.iter().sum::<u32>(), 3_001);
