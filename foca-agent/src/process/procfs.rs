@@ -82,11 +82,12 @@ fn children(parent: Pid) -> Vec<Pid> {
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
-    use std::io::{Read as _, Write as _, stderr};
+    use std::io::Read as _;
     use std::os::unix::fs::symlink;
     use std::process::{Command, Stdio};
 
     use super::*;
+    use crate::util::skip::require;
 
     #[test]
     fn reused_id_is_another_process() {
@@ -98,11 +99,8 @@ mod tests {
 
     #[test]
     fn child_of_any_thread_is_found_whatever_its_name() {
-        if !Path::new("/proc/thread-self/children").exists() {
-            let reason = "finding descendants needs /proc/thread-self/children";
-            assert!(std::env::var_os("FOCA_TEST_NO_SKIP").is_none(), "{reason}");
-            // Written directly, because the test runner hides what `eprintln!` prints.
-            let _ = writeln!(stderr(), "skipped: {reason}");
+        let children = "/proc/thread-self/children";
+        if !require(children, Path::new(children).exists()) {
             return;
         }
 

@@ -9,6 +9,8 @@ pub(crate) mod mutex;
 pub(crate) mod near_miss;
 pub(crate) mod ready;
 pub(crate) mod reserved_names;
+#[cfg(all(test, unix))]
+pub(crate) mod skip;
 pub(crate) mod stdout;
 pub(crate) mod tasks;
 #[cfg(test)]
