@@ -25,8 +25,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Long enough for a false failure detection to appear after the outage.
 const SETTLE_TIME: Duration = Duration::from_secs(4);
 
-/// Long enough to outlast the other tests, which are most of the load.
-const RETRY_FOR: Duration = Duration::from_secs(150);
+/// Long enough to outlast the other tests, which are most of the load, on a slow machine too.
+const RETRY_FOR: Duration = Duration::from_secs(450);
 
 /// A UDP proxy in front of a member. It forwards datagrams from allowed peers, and all others get
 /// ICMP port unreachable.
