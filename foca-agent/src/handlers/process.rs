@@ -327,10 +327,14 @@ mod tests {
     async fn command_that_ignores_sigterm_is_killed_five_seconds_later() {
         let start = tokio::time::Instant::now();
         let real_start = Instant::now();
-        let output = once_ready("trap '' TERM; echo; sleep 60", async {}).await;
+        let mut ready_at = start;
+        let then = async { ready_at = tokio::time::Instant::now() };
+        let output = once_ready("trap '' TERM; echo; sleep 600", then).await;
         assert_eq!(output.outcome, Outcome::TimedOut);
-        assert!((15..18).contains(&start.elapsed().as_secs()));
-        assert!(real_start.elapsed() < TEN_SECONDS);
+
+        // The shell starts in real time, which can take seconds on a slow machine.
+        assert!(start.elapsed().as_secs() >= 15 && ready_at.elapsed().as_secs() < 18);
+        assert!(real_start.elapsed().as_secs() < 100, "it was not killed");
     }
 
     const TEN_SECONDS: Duration = Duration::from_secs(10);
