@@ -81,3 +81,27 @@ fn owner_that_dies_during_the_transfer_delays_readiness_by_five_seconds() {
     let timeouts = log.text().matches("stopped waiting for metadata").count();
     assert_eq!(timeouts, 2);
 }
+
+#[test]
+fn update_of_known_tags_does_not_delay_readiness() {
+    let net = Net::new();
+    let start = |n| {
+        let mut settings = MetaSettings::default();
+        settings.answers_bytes_per_second = 10_000.try_into().expect("not zero");
+        net.member_with(n, |config| {
+            let config = config.config(Config::fast()).seeds([Net::addr(0)]);
+            config.meta_settings(settings)
+        })
+    };
+
+    // The newcomers have no tags, so each waits a second for the other's.
+    let mut members = [0, 1, 2].map(start);
+    members[0].handle.set_tag("data", "x").expect("it fits");
+    net.run(&mut members.each_mut(), SECOND * 6 / 10);
+    let data = "y".repeat(TAG_BYTES);
+    members[0].handle.set_tag("data", &data).expect("it fits");
+    assert!(!is_ready(&members[1]));
+
+    net.run(&mut members.each_mut(), 2 * SECOND);
+    assert!(is_ready(&members[1]) && !has_tags(&members[1]));
+}
