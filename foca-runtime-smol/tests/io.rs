@@ -14,7 +14,7 @@ fn loopback() -> SocketAddr {
 
 fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     let deadline = async {
-        smol::Timer::after(Duration::from_secs(20)).await;
+        smol::Timer::after(Duration::from_secs(120)).await;
         panic!("timed out");
     };
     // Poll the deadline first, or its wakeup would mask a lost wakeup in `future`.

@@ -41,7 +41,8 @@ pub(crate) fn has_icmp_errors() -> bool {
     // The error of one datagram fails a later send.
     let is_refused = |_| {
         thread::sleep(Duration::from_millis(10));
-        sender.send_to(b"?", closed).is_err()
+        let sent = sender.send_to(b"?", closed);
+        sent.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
     };
     let is_enabled = setsockopt(&sender, sockopt::Ipv4RecvErr, &true).is_ok();
     require(

@@ -119,9 +119,15 @@ pub(crate) fn poll_until<T>(timeout: Duration, mut poll: impl FnMut() -> Option<
             return found;
         }
 
-        // If this thread wakes late, the agents were starved too, so that time does not count.
-        waited += start.elapsed() + POLL_INTERVAL;
+        // If this thread wakes late, the agents were starved too, which is no sign of a hang. But
+        // a timeout below the default states a promise, so all time counts against it.
+        let on_time = start.elapsed() + POLL_INTERVAL;
         thread::sleep(POLL_INTERVAL);
+        waited += if timeout < TIMEOUT {
+            start.elapsed()
+        } else {
+            on_time
+        };
     }
 }
 

@@ -21,6 +21,8 @@ fn hand_over(script: &str, stop: impl Fn(&Wrapper)) -> [Wrapper; 3] {
             return hosts;
         }
 
+        assert!(hosts.iter().all(|host| host.count("overlap") == 0));
+
         // The other tests can stall a host, which rightly loses the lease.
         eprintln!("{:#?}", hosts.map(|host| host.output.snapshot()));
         run_alone();
