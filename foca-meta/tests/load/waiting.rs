@@ -339,7 +339,7 @@ fn many_callers_are_not_refused_while_their_responses_have_time() {
     at_least(230)(&complete(&mut World::new(plan), 15));
 }
 
-/// Runs a plan with five seeds, at a round-trip time of 150 ms and with 5 % loss.
+/// Runs a plan with several seeds, at a round-trip time of 150 ms and with 5 % loss.
 fn distant_lossy_runs(plan: Plan, seeds: u32) -> impl Iterator<Item = Period> {
     (1..=seeds).map(move |seed| {
         let mut world = World::new(Plan {

@@ -280,6 +280,7 @@ fn newcomer_does_not_wait_for_a_seed_that_died() {
 
 /// Rule: REC-18, EXT-8
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn join_takes_four_round_trips_after_departures() {
     for count in [2, 8] {
         // Each newcomer has another random seed.

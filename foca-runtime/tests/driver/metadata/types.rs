@@ -162,6 +162,7 @@ fn variant_that_is_deployed_before_its_use_keeps_one_leader() {
 }
 
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn variant_that_is_used_at_once_needs_a_filter_on_tags() {
     assert_eq!(leaders_in_a_rollout(BY_TAG, &NewDisk::Ssd), 1);
     assert_eq!(leaders_in_a_rollout(BY_META, &NewDisk::Ssd), 2);
