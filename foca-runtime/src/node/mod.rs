@@ -143,7 +143,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         result
     }
 
-    /// Handles all timers that have expired at `now`.
+    /// Handles all timers that have expired at `now`. Read the socket first, so that a response
+    /// that has arrived is handled before its timeout.
     pub fn handle_timeout(&mut self, now: Instant) {
         if self.foca.poll_timeout().is_some_and(|due| due <= now) {
             self.foca.handle_timeout(now);

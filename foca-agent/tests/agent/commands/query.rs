@@ -117,8 +117,6 @@ fn stall_is_reported_by_the_member_and_its_peers() {
     let [(_a, a_socket), (_b, b_socket), (stopped, itself)] = start_three(&cluster);
     let others = [("db1", &a_socket), ("web1", &b_socket)];
 
-    // The driver notices a stall by waking late, so let the traffic of the join end first.
-    std::thread::sleep(Duration::from_secs(2));
     let start = Instant::now();
     stopped.signal("STOP");
     std::thread::sleep(Duration::from_secs(7));

@@ -5,4 +5,5 @@ mod encryption;
 mod liveness;
 mod prometheus;
 mod slow_network;
+mod stalled_poll;
 mod stalled_process;

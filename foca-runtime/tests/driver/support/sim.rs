@@ -335,7 +335,7 @@ pub(crate) struct Member {
     wake: Arc<WakeFlag>,
 }
 
-struct WakeFlag(AtomicBool);
+pub(crate) struct WakeFlag(pub(crate) AtomicBool);
 
 impl Wake for WakeFlag {
     fn wake(self: Arc<Self>) {
