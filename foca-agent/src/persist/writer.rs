@@ -7,7 +7,7 @@ use std::{fmt, io};
 
 use foca_runtime_tokio::Handle;
 use tokio::sync::{Mutex, oneshot, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
 use crate::faults::{RaisedFault, raise};
@@ -84,8 +84,7 @@ impl WriterTask {
     /// Spawns a task that writes the file whenever members, their states or their tags change.
     ///
     /// Between writes, the task pauses for at least the writer's interval. It pauses longer if
-    /// needed to stay within [`BYTES_PER_SECOND_MAX`], and to spend at most half of its time
-    /// writing.
+    /// needed to stay within [`BYTES_PER_SECOND_MAX`].
     pub(crate) fn spawn(
         writer: Writer,
         first: FirstWrite,
@@ -171,13 +170,12 @@ async fn write_loop(mut target: impl Target, mut changes: watch::Receiver<()>, d
         }
         // No change follows once the sender is gone, so this write is the last one.
         let is_last = changes.has_changed().is_err();
-        let start = Instant::now();
         let bytes = target.write().await;
         if is_last {
             return;
         }
         let paced = Duration::from_secs(bytes as u64) / BYTES_PER_SECOND_MAX;
-        let pause_min = target.interval().max(start.elapsed());
+        let pause_min = target.interval();
         // Cut the pause short on shutdown.
         let mut rest = changes.clone();
         let closed = async { while rest.changed().await.is_ok() {} };
@@ -304,7 +302,7 @@ impl Inner {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::time::pause;
+    use tokio::time::{Instant, pause};
 
     #[tokio::test(start_paused = true)]
     async fn only_a_hung_member_file_delays_readiness_and_only_briefly() {
@@ -411,18 +409,15 @@ mod tests {
     }
 
     #[test]
-    fn slow_files_are_written_less_often() {
-        let write_duration = Duration::from_millis(400);
-        let times = written(write_duration, true, async |changes| {
-            for _ in 0..300 {
-                changes.send_replace(());
-                sleep(Duration::from_millis(10)).await;
-            }
+    fn slow_write_is_followed_by_the_usual_pause() {
+        let stall = Duration::from_secs(60);
+        let times = written(stall, true, async |changes| {
+            changes.send_replace(());
+            sleep(stall / 2).await;
+            changes.send_replace(());
+            sleep(stall * 3).await;
         });
-        assert!(times.len() >= 4, "{times:?}");
-        let others = &times[..times.len() - 1];
-        let gaps = others.windows(2).map(|pair| pair[1] - pair[0]);
-        assert!(gaps.min() >= Some(800), "{times:?}");
+        assert!((60_100..60_110).contains(&times[1]), "{times:?}");
     }
 
     #[test]
