@@ -11,6 +11,7 @@ use foca_runtime_tokio::crypto::{ClusterTag, SealingKey};
 use tracing::warn;
 
 use crate::Failure;
+use crate::util::file::sync_and_close;
 use crate::util::reserved_names::SECRET_VARIABLE;
 use crate::util::stdout::put;
 use crate::util::thread::unblock;
@@ -133,7 +134,11 @@ pub(crate) fn new_secret(file: Option<&Path>) -> Result<(), Failure> {
         return put(&format!("{secret}\n"));
     };
     create_private(path)
-        .and_then(|mut file| writeln!(file, "{secret}"))
+        .and_then(|mut file| {
+            let written = writeln!(file, "{secret}").and_then(|()| sync_and_close(file));
+            // This call created the file, and an incomplete one would make a retry fail.
+            written.inspect_err(|_| drop(std::fs::remove_file(path)))
+        })
         .map_err(|error| {
             let problem = if error.kind() == io::ErrorKind::AlreadyExists {
                 "it exists, and a secret is never overwritten".to_owned()

@@ -12,6 +12,7 @@ use tracing::warn;
 use crate::Failure;
 use crate::persist::snapshot::{Owner, State};
 use crate::tags::{NAME, Tags, checked};
+use crate::util::file::sync_and_close;
 use crate::util::text_file;
 
 /// Size limit of a state file. The largest valid file takes 31 MiB: this agent and each of 64
@@ -156,7 +157,7 @@ fn handle_damage(path: &Path, on_damage: OnDamage) -> String {
         OnDamage::Report => format!("a start copies it to {aside:?}"),
         OnDamage::SetAside => match back_up(path, aside.as_ref()) {
             Ok(()) => format!("now {aside:?}"),
-            Err(error) => error.to_string(),
+            Err(error) => format!("its backup failed: {error}"),
         },
     }
 }
@@ -170,7 +171,9 @@ fn back_up(path: &Path, backup: &Path) -> io::Result<()> {
     options.write(true).create_new(true);
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    io::copy(&mut File::open(path)?, &mut options.open(backup)?).map(drop)
+    let mut copy = options.open(backup)?;
+    io::copy(&mut File::open(path)?, &mut copy)?;
+    sync_and_close(copy)
 }
 
 #[cfg(test)]

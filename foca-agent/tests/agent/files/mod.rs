@@ -5,3 +5,5 @@ mod restart;
 #[cfg(target_os = "linux")]
 mod socket_directory;
 mod state_file;
+#[cfg(target_os = "linux")]
+mod write_errors;
