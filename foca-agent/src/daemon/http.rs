@@ -2,10 +2,11 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
+use std::sync::mpsc;
 
 use foca_http::{Limits, StatusService, serve};
 use foca_runtime_tokio::Transports;
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 use tracing::{info, warn};
 
 use crate::Failure;
@@ -64,21 +65,33 @@ impl HttpServer {
         let rejections = service.rejections();
         let service = service.with_host_check(self.addr, self.names);
         let service = JoinDelay::new(service, ready);
-        let runtime = Builder::new_current_thread().enable_all().build();
-        let started = runtime.and_then(|runtime| {
-            let listener = {
-                let _guard = runtime.enter();
-                tokio::net::TcpListener::from_std(self.listener)?
-            };
-            let server = serve(listener, service, Limits::default(), rejections);
-            spawn_thread("foca-http", move || runtime.block_on(server))
-        });
+
+        // The thread creates its own runtime, because dropping one here after an error would panic.
+        let (report, startup) = mpsc::channel();
+        let run = move || match register(self.listener) {
+            Ok((runtime, listener)) => {
+                drop(report);
+                runtime.block_on(serve(listener, service, Limits::default(), rejections));
+            }
+            Err(error) => drop(report.send(error)),
+        };
+
         let failed =
             |error: io::Error| Failure::Running(format!("cannot start the HTTP server: {error}"));
-        let stopped = started.map_err(failed)?;
+        let stopped = spawn_thread("foca-http", run).map_err(failed)?;
+        if let Ok(error) = startup.recv() {
+            return Err(failed(error));
+        }
         tasks.spawn(async { stopped.await.expect("the HTTP server does not panic") });
         Ok(())
     }
+}
+
+/// Registers `listener` with a new runtime.
+fn register(listener: TcpListener) -> io::Result<(Runtime, tokio::net::TcpListener)> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
+    Ok((runtime, listener))
 }
 
 /// Parses the value of `--http`: `IP:PORT`, an IP address alone, or `:PORT`.

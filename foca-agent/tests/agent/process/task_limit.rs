@@ -24,10 +24,10 @@ use crate::support::namespace::{bind_mount, is_isolated};
 /// The limit of tasks does not apply to root.
 const NOBODY: u32 = 65_534;
 
-/// Returns a command that runs as [`NOBODY`], but can use root's files.
-fn unprivileged(arguments: &[&str]) -> Command {
+/// Returns a command that runs as `user`, but can use root's files.
+fn unprivileged(user: u32, arguments: &[&str]) -> Command {
     let mut command = launcher("setpriv");
-    command.arg(format!("--reuid={NOBODY}"));
+    command.arg(format!("--reuid={user}"));
     command.args(["--inh-caps=+dac_override", "--ambient-caps=+dac_override"]);
     command.args(arguments);
     command
@@ -41,7 +41,10 @@ fn start_unprivileged(directory: &Path) -> Agent {
     fs::write(path("agent.toml"), "name = 'limited'").expect("a file");
     // A socket's path must be short.
     std::env::set_current_dir(runtime_directory()).expect("a directory");
-    let mut run = unprivileged(&[env!("CARGO_BIN_EXE_foca-agent"), "run", "127.0.0.1:8000"]);
+    let mut run = unprivileged(
+        NOBODY,
+        &[env!("CARGO_BIN_EXE_foca-agent"), "run", "127.0.0.1:8000"],
+    );
     run.args(["--control", "agent.sock", "--http", "127.0.0.1:0"]);
     run.args(["--handler", "member-join=cat >>joined"]);
     for (option, name) in [
@@ -57,7 +60,10 @@ fn start_unprivileged(directory: &Path) -> Agent {
 /// Sets the soft limit of tasks, for the agent's process only.
 fn limit_tasks(agent: &Agent, tasks: rlim_t) {
     let (pid, limit) = (agent.pid().to_string(), format!("--nproc={tasks}:"));
-    let output = run_to_completion(TIMEOUT, unprivileged(&["prlimit", "--pid", &pid, &limit]));
+    let output = run_to_completion(
+        TIMEOUT,
+        unprivileged(NOBODY, &["prlimit", "--pid", &pid, &limit]),
+    );
     assert!(output.status.success(), "{output:?}");
 }
 
@@ -130,6 +136,21 @@ fn agent_works_again_after_the_limit() {
         let joined = fs::read_to_string("joined").ok()?;
         joined.contains("127.0.0.1:8003").then_some(())
     });
+}
+
+#[test]
+fn http_server_that_cannot_start_is_an_error() {
+    if !is_isolated() {
+        return;
+    }
+    let agent = env!("CARGO_BIN_EXE_foca-agent");
+    // Enough for the main thread and the log's, because no other test runs as this user.
+    let mut run = unprivileged(NOBODY - 1, &["prlimit", "--nproc=2", agent, "run"]);
+    run.args(["127.0.0.1:0", "--control", "none", "--http", "127.0.0.1:0"]);
+    let output = run_to_completion(TIMEOUT, run);
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{log}");
+    assert!(log.contains("HTTP server: cannot start a thread"), "{log}");
 }
 
 #[tokio::test]
