@@ -96,6 +96,15 @@ fn service_address_that_leads_back_over_udp_is_named() {
         || joiner.log(),
         &format!("from {SERVICE}: it leads back to this node"),
     );
+    // A published port looks the same, and is not harmless on the first member either.
+    let log = joiner.log();
+    let warning = log.iter().find(|line| line.contains("leads back"));
+    let warning = warning.expect("it was logged");
+    assert!(
+        warning.contains("advertise") && warning.contains("headless"),
+        "{warning}"
+    );
+    assert!(!warning.contains("all is well"), "{warning}");
     wait_for_text(
         || joiner.log(),
         &format!("from {MEMBER}: no member runs there"),

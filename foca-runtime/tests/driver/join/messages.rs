@@ -68,6 +68,32 @@ fn failed_join_is_logged_until_it_succeeds() {
     assert_eq!(lines, expected);
 }
 
+/// The first pod behind a headless service sees this, as does a container whose host name is the
+/// seed's name.
+#[test]
+fn seed_that_resolves_only_to_this_node_is_named() {
+    for (count, cause) in [(1, "it resolves only to this node"), (2, "no member runs")] {
+        let net = Net::new();
+        let mut member = net.member_with(0, |config| {
+            config
+                .seed_names(["foca:7000"])
+                .resolver(move |_| Ok((0..count).map(Net::addr).collect()))
+        });
+        // The lookup runs on a thread, in real time.
+        let warning = (0..3_000).find_map(|_| {
+            std::thread::sleep(Duration::from_millis(10));
+            let line = lines(|| run(&net, &mut [&mut member], 5)).pop();
+            line.filter(|line| !line.contains("no usable address"))
+        });
+        let warning = warning.expect("the lookup finishes");
+        assert!(
+            warning.contains(&format!("foca:7000: {cause}")),
+            "{warning}"
+        );
+        assert!(warning.ends_with("all is well"), "{warning}");
+    }
+}
+
 #[test]
 fn node_that_has_lost_its_peers_is_not_called_the_first_member() {
     let net = Net::new();
