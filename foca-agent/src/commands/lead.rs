@@ -226,7 +226,8 @@ mod tests {
                 let mut head = BufReader::new(&client).lines().map_while(Result::ok);
                 assert!(head.any(|line| line.is_empty()), "incomplete request");
                 thread::sleep(latency);
-                write!(client, "HTTP/1.0 200 OK\r\n\r\n{info}").expect("a connected client");
+                // The client may have timed out.
+                let _ = write!(client, "HTTP/1.0 200 OK\r\n\r\n{info}");
             }
         });
         is_leading(&Agent::new(path), Duration::from_millis(100)).await

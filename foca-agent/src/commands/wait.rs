@@ -143,7 +143,8 @@ mod tests {
             for mut client in listener.incoming().flatten() {
                 let mut head = BufReader::new(&client).lines().map_while(Result::ok);
                 assert!(head.any(|line| line.is_empty()), "incomplete request");
-                write!(client, "HTTP/1.0 200 OK\r\n\r\n{MEMBERS}").expect("a connected client");
+                // The client may have timed out.
+                let _ = write!(client, "HTTP/1.0 200 OK\r\n\r\n{MEMBERS}");
             }
         });
         let results = ["1 rol!=db", "state!=alive", "role!= db", "drain!=kernel"].map(|args| {

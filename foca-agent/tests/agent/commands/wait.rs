@@ -48,7 +48,8 @@ impl Socket {
                 }
                 let _ = sender.send(());
                 let list = json!({"members": members});
-                write!(client, "HTTP/1.0 200 OK\r\n\r\n{list}").expect("a connected client");
+                // The client may have timed out.
+                let _ = write!(client, "HTTP/1.0 200 OK\r\n\r\n{list}");
             }
         });
         served

@@ -1,7 +1,7 @@
 //! SRV seeds, against mock name servers.
 
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, Ipv6Addr, TcpListener, UdpSocket};
+use std::io::{self, Read as _, Write as _};
+use std::net::{Ipv4Addr, Ipv6Addr, TcpListener, TcpStream, UdpSocket};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::{fs, thread};
@@ -74,19 +74,25 @@ fn serve_udp(ip: &str, handle_srv: impl Fn(&Packet<'_>) -> Vec<Vec<u8>> + Send +
 fn serve_tcp(ip: &str, records: Records) {
     let listener = TcpListener::bind((ip, 53)).expect("the port is free in this namespace");
     thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            let mut len = [0; 2];
-            while stream.read_exact(&mut len).is_ok() {
-                let mut query = vec![0; u16::from_be_bytes(len).into()];
-                stream.read_exact(&mut query).expect("a query");
-                let response = encode(&respond(&Packet::parse(&query).expect("valid"), records));
-                let len = u16::try_from(response.len()).expect("a short response");
-                for part in [&len.to_be_bytes()[..], &response[..9], &response[9..]] {
-                    stream.write_all(part).expect("a local client");
-                }
-            }
+        for stream in listener.incoming().flatten() {
+            // On a busy machine, the agent may time out and close the connection at any point.
+            while respond_over_tcp(&stream, records).is_ok() {}
         }
     });
+}
+
+fn respond_over_tcp(mut stream: &TcpStream, records: Records) -> io::Result<()> {
+    let mut len = [0; 2];
+    stream.read_exact(&mut len)?;
+    let mut query = vec![0; u16::from_be_bytes(len).into()];
+    stream.read_exact(&mut query)?;
+
+    let response = encode(&respond(&Packet::parse(&query).expect("valid"), records));
+    let len = u16::try_from(response.len()).expect("a short response");
+    for part in [&len.to_be_bytes()[..], &response[..9], &response[9..]] {
+        stream.write_all(part)?;
+    }
+    Ok(())
 }
 
 #[test]
@@ -130,6 +136,11 @@ fn lookup_survives_failing_servers_stray_responses_and_truncation() {
         "127.0.0.5",
         &[(".", 1), ("gone.test", 1), ("seed.test", 8000)],
     );
+    // A client that gives up must not stop the server.
+    let client = TcpStream::connect("127.0.0.5:53");
+    client
+        .and_then(|mut it| it.write_all(&[0, 40]))
+        .expect("a server");
 
     let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
     // The advertised address is detected from the target, too.
