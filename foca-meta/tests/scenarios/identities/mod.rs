@@ -5,7 +5,7 @@ mod host;
 use foca_core::{Identity as _, State};
 use foca_core_support::labels::{labels, seed_labels};
 use foca_core_support::random::SplitMix64;
-use foca_core_support::{repeats, salted, seconds, seed_count};
+use foca_core_support::{salted, seconds, seed_count};
 use foca_sim_network::{Link, Network};
 
 use host::{AnyId, Format, Host, Shape};
@@ -157,7 +157,7 @@ impl Run {
 
 /// Every four seeds cover both codecs, with and without sealing.
 fn check(shape: Shape) {
-    for seed in 0..seed_count(repeats(4)).into() {
+    for seed in 0..seed_count(4).into() {
         let format = Format {
             shape,
             is_bincode: seed & 1 != 0,
