@@ -5,13 +5,8 @@ mod pods;
 
 use serde_json::Value;
 
-use crate::support::harness::{
-    HANG_TIMEOUT, command, directory, is_in_namespace, launcher, run_to_completion,
-};
-use crate::support::probe::has_tool;
-
-const TO_JSON: &str =
-    "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";
+use crate::support::harness::{HANG_TIMEOUT, command, directory, run_to_completion};
+use crate::support::yaml::{documents, has_pyyaml, list, text};
 
 /// The Kubernetes namespace that the tests deploy to.
 const NAMESPACE: &str = "infra";
@@ -26,11 +21,7 @@ struct Manifest {
 impl Manifest {
     /// Parses a manifest. Call [`has_pyyaml`] first.
     fn load(file: &str) -> Self {
-        let path = format!("{}/{file}", env!("CARGO_MANIFEST_DIR"));
-        let mut python = launcher("python3");
-        python.args(["-c", TO_JSON, &path]);
-        let parsed = run_to_completion(HANG_TIMEOUT, python);
-        let mut objects: Value = serde_json::from_slice(&parsed.stdout).expect("YAML");
+        let mut objects = documents(file);
         let mut take = |index| objects.get_mut(index).map_or(Value::Null, Value::take);
         Self {
             service: take(0_usize),
@@ -78,20 +69,6 @@ impl Manifest {
             .map(expand)
             .collect()
     }
-}
-
-/// Returns whether manifests can be parsed.
-fn has_pyyaml() -> bool {
-    // Python starts slowly, and the process that created the namespace has asked.
-    is_in_namespace() || has_tool("PyYAML", &["python3", "-c", "import yaml"])
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().expect("a string")
-}
-
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().expect("a list").iter()
 }
 
 #[test]

@@ -9,3 +9,4 @@ pub(crate) mod namespace;
 pub(crate) mod probe;
 #[path = "../../../../foca-runtime-tokio/tests/skip/mod.rs"]
 pub(crate) mod skip;
+pub(crate) mod yaml;

@@ -7,12 +7,13 @@ use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 
-use super::{Manifest, NAMESPACE, has_pyyaml, list, text};
+use super::{Manifest, NAMESPACE};
 use crate::support::harness::{
     KillOnDrop, Lines, TIMEOUT, launcher, run_to_completion, wait_until,
 };
 use crate::support::namespace::{is_isolated, run};
 use crate::support::probe::has_tool;
+use crate::support::yaml::{has_pyyaml, list, text};
 
 /// The pod network of one address family.
 struct Network {
