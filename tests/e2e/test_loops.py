@@ -7,6 +7,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,8 @@ from support.waiting import TIMEOUT
 
 PROJECTS = TARGET / "loops"
 ANY_PORT = "127.0.0.1:0"
+# The longest suspicion timeout of `lan` in a small cluster.
+SUSPICION_SECONDS_MAX = 24
 
 
 @pytest.fixture(scope="module", params=["blocking_udp", "tokio_udp"])
@@ -92,3 +95,24 @@ def test_leaves_while_alone(processes: Processes, example: Path) -> None:
     member, _, _ = start_without_seed(processes, example)
     # tokio has SIGTERM only on Unix, and its example is portable.
     leave(member, signal.SIGTERM if example.name == "blocking_udp" else signal.SIGINT)
+
+
+def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -> None:
+    suspect, addr = start_agent(processes, ANY_PORT, "--pause-tolerance", "60s")
+    # A member whose own probe has failed probes again after a pause. Most of these only get gossip.
+    members = [processes.start(example, ANY_PORT, addr) for _ in range(8)]
+    for member in members:
+        member.wait_for(r"(?s)(MemberUp.*?){8}")
+
+    suspect.send_signal(signal.SIGSTOP)
+    for member in members:
+        member.wait_for("MemberSuspect")
+    for member in members:
+        member.send_signal(signal.SIGSTOP)
+    suspect.send_signal(signal.SIGCONT)
+    time.sleep(SUSPICION_SECONDS_MAX)
+
+    for member in members:
+        member.send_signal(signal.SIGCONT)
+        verdict = member.wait_for(rf"Member(Down|Refuted)\(NodeId {{ addr: {addr},")
+        assert verdict[1] == "Refuted"
