@@ -19,8 +19,8 @@ Examples:
     foca-agent run 127.0.0.1:8001 -a 127.0.0.1
 
   On every host, advertise the address that routes to the seed, or the address of an interface:
-    foca-agent run 0.0.0.0 -a seed.example.org --secret-file secret
-    foca-agent run -i eth0 -a dnssrv+_gossip._udp.example.org --secret-file secret
+    foca-agent run 0.0.0.0 -a seed.example.org --secret-file secret.txt
+    foca-agent run -i eth0 -a dnssrv+_gossip._udp.example.org --secret-file secret.txt
 
 Logs go to stderr. Set the level with RUST_LOG, such as RUST_LOG=debug or RUST_LOG=warn.
 
