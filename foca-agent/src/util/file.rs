@@ -13,7 +13,7 @@ pub(crate) fn close(file: File) -> io::Result<()> {
     Ok(())
 }
 
-/// Closes a written file that must survive a power loss.
+/// Flushes a written file to disk, and closes it.
 pub(crate) fn sync_and_close(file: File) -> io::Result<()> {
     file.sync_all()?;
     close(file)
