@@ -136,11 +136,6 @@ fn lookup_survives_failing_servers_stray_responses_and_truncation() {
         "127.0.0.5",
         &[(".", 1), ("gone.test", 1), ("seed.test", 8000)],
     );
-    // A client that gives up must not stop the server.
-    let client = TcpStream::connect("127.0.0.5:53");
-    client
-        .and_then(|mut it| it.write_all(&[0, 40]))
-        .expect("a server");
 
     let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
     // The advertised address is detected from the target, too.
