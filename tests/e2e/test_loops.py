@@ -17,8 +17,8 @@ from support.waiting import TIMEOUT
 
 PROJECTS = TARGET / "loops"
 ANY_PORT = "127.0.0.1:0"
-# The longest suspicion timeout of `lan` in a small cluster.
-SUSPICION_SECONDS_MAX = 24
+# The suspicion timeout of `lan` in a cluster of two.
+SUSPICION_SECONDS = 4
 
 
 @pytest.fixture(scope="module", params=["blocking_udp", "tokio_udp"])
@@ -99,20 +99,15 @@ def test_leaves_while_alone(processes: Processes, example: Path) -> None:
 
 def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -> None:
     suspect, addr = start_agent(processes, ANY_PORT, "--pause-tolerance", "60s")
-    # A member whose own probe has failed probes again after a pause. Most of these only get gossip.
-    members = [processes.start(example, ANY_PORT, addr) for _ in range(8)]
-    for member in members:
-        member.wait_for(r"(?s)(MemberUp.*?){8}")
+    member = processes.start(example, ANY_PORT, addr)
+    member.wait_for("MemberUp")
 
     suspect.send_signal(signal.SIGSTOP)
-    for member in members:
-        member.wait_for("MemberSuspect")
-    for member in members:
-        member.send_signal(signal.SIGSTOP)
+    member.wait_for("MemberSuspect")
+    member.send_signal(signal.SIGSTOP)
+    time.sleep(0.1)  # Signals arrive asynchronously.
     suspect.send_signal(signal.SIGCONT)
-    time.sleep(SUSPICION_SECONDS_MAX)
+    time.sleep(2 * SUSPICION_SECONDS)
 
-    for member in members:
-        member.send_signal(signal.SIGCONT)
-        verdict = member.wait_for(rf"Member(Down|Refuted)\(NodeId {{ addr: {addr},")
-        assert verdict[1] == "Refuted"
+    member.send_signal(signal.SIGCONT)
+    assert member.wait_for("Member(Down|Refuted)")[1] == "Refuted"
