@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use plotters::element::DashedPathElement;
 use plotters::prelude::*;
 
 /// A line chart of an experiment's results.
@@ -13,9 +14,14 @@ pub struct Plot {
     pub(super) x_label: &'static str,
     /// Label of the vertical axis.
     pub(super) y_label: &'static str,
-    /// The data series, each with its legend label.
-    pub(super) lines: Vec<(String, Vec<(f64, f64)>)>,
+    /// The solid lines, each in its own colour.
+    pub(super) lines: Vec<Line>,
+    /// The dashed lines. Each has the colour of its simulated twin, at the same index of `lines`.
+    pub(super) published: Vec<Line>,
 }
+
+/// A legend label, and its points.
+pub(super) type Line = (String, Vec<(f64, f64)>);
 
 /// Error returned when a [`Plot`] cannot be rendered.
 #[derive(Debug)]
@@ -47,7 +53,8 @@ impl Plot {
         let width = self.range(|point| point.0);
         let height = self.range(|point| point.1);
         let legend_top = TITLE_HEIGHT + CHART_HEIGHT;
-        let legend_height = ROW_HEIGHT * self.lines.len() as u32;
+        let legend_rows = self.lines.len() + self.published.len();
+        let legend_height = ROW_HEIGHT * legend_rows as u32;
         let size = (WIDTH, legend_top + legend_height);
         let root = SVGBackend::with_string(svg, size).into_drawing_area();
         root.fill(&WHITE)?;
@@ -60,20 +67,32 @@ impl Plot {
             .x_label_area_size(40)
             .y_label_area_size(60)
             .build_cartesian_2d(width, height)?;
+        // Whole numbers have no decimals. Rounding to `f32` hides the error of adding up steps.
+        let label = |value: &f64| (*value as f32).to_string();
         let mut mesh = chart.configure_mesh();
         let mesh = mesh.x_desc(self.x_label).y_desc(self.y_label);
+        mesh.x_label_formatter(&label).y_label_formatter(&label);
         mesh.axis_desc_style(FONT).max_light_lines(0).draw()?;
 
         // The legend of plotters would cover the data, so each line gets a row below the chart.
-        let rows = legend.split_evenly((self.lines.len(), 1));
-        for (index, ((name, points), row)) in self.lines.iter().zip(rows).enumerate() {
-            let style = COLOURS[index % COLOURS.len()].stroke_width(2);
-            chart.draw_series(LineSeries::new(points.iter().copied(), style))?;
-            row.draw(&PathElement::new(
-                [(70, 5), (100, 5)],
+        let rows = legend.split_evenly((legend_rows, 1));
+        let (solid_rows, dashed_rows) = rows.split_at(self.lines.len());
+        let styles = COLOURS.iter().cycle().map(|colour| colour.stroke_width(2));
+        for (((name, points), row), style) in self.lines.iter().zip(solid_rows).zip(styles.clone())
+        {
+            chart.draw_series(LineSeries::new(points.clone(), style))?;
+            row.draw(&PathElement::new(LEGEND_LINE, style.stroke_width(4)))?;
+            row.draw(&Text::new(name.as_str(), LEGEND_TEXT, FONT))?;
+        }
+        for (((name, points), row), style) in self.published.iter().zip(dashed_rows).zip(styles) {
+            chart.draw_series(DashedLineSeries::new(points.clone(), DASH, DASH, style))?;
+            row.draw(&DashedPathElement::new(
+                LEGEND_LINE,
+                DASH,
+                DASH,
                 style.stroke_width(4),
             ))?;
-            row.draw(&Text::new(name.as_str(), (108, 0), FONT))?;
+            row.draw(&Text::new(name.as_str(), LEGEND_TEXT, FONT))?;
         }
         root.present()?;
         Ok(())
@@ -84,6 +103,7 @@ impl Plot {
         let all = || {
             self.lines
                 .iter()
+                .chain(&self.published)
                 .flat_map(|(_, points)| points.iter().map(coordinate))
         };
         let min = all().fold(f64::INFINITY, f64::min);
@@ -101,6 +121,10 @@ const WIDTH: u32 = 760;
 const TITLE_HEIGHT: u32 = 30;
 const CHART_HEIGHT: u32 = 320;
 const ROW_HEIGHT: u32 = 20;
+const LEGEND_LINE: [(i32, i32); 2] = [(70, 5), (100, 5)];
+const LEGEND_TEXT: (i32, i32) = (108, 0);
+/// Length of a dash, and of the gap after it.
+const DASH: u32 = 6;
 
 const TITLE_FONT: (&str, u32) = ("sans-serif", 18);
 const FONT: (&str, u32) = ("sans-serif", 15);
@@ -131,6 +155,7 @@ mod tests {
                 x_label: "seconds",
                 y_label: "members",
                 lines: names.iter().map(|name| line(name)).collect(),
+                published: Vec::new(),
             };
             plot.svg().expect("a drawing")
         };
@@ -151,6 +176,7 @@ mod tests {
             x_label: "",
             y_label: "",
             lines: vec![(String::new(), vec![(0.0, 1.0), (1.0, 0.0)]); COLOURS.len()],
+            published: Vec::new(),
         };
         let svg = plot.svg().expect("a drawing");
         let last_y = |element: &str| -> u32 {
@@ -174,12 +200,29 @@ mod tests {
     }
 
     #[test]
+    fn published_line_is_dashed_in_its_twins_colour_and_counts_have_no_decimals() {
+        let plot = Plot {
+            title: "",
+            x_label: "",
+            y_label: "",
+            lines: vec![(String::new(), vec![(0.0, 990.0), (1.0, 995.0)])],
+            published: vec![(String::new(), vec![(0.0, 990.0), (1.0, 1_000.0)])],
+        };
+        let svg = plot.svg().expect("a drawing");
+        assert!(svg.matches("#0072B2").count() > 40 && !svg.contains("#E69F00"));
+        for label in ["0", "0.3", "990", "1000"] {
+            assert!(svg.lines().any(|line| line == label), "{label}");
+        }
+    }
+
+    #[test]
     fn plot_without_lines_is_drawn() {
         let plot = Plot {
             title: "",
             x_label: "",
             y_label: "",
             lines: Vec::new(),
+            published: Vec::new(),
         };
         assert!(plot.svg().is_ok());
     }

@@ -180,23 +180,25 @@ fn by_concurrency_plot(all: &[Measured], concurrent: &[usize]) -> Plot {
         Components::LhaProbe,
         Components::Lifeguard,
     ];
-    let lines = shown.into_iter().flat_map(|components| {
+    let lines = shown.into_iter().map(|components| {
         let line = |name: &str, figure: &dyn Fn(usize) -> f64| {
             let points = concurrent.iter().map(|c| (*c as f64, figure(*c)));
             (format!("{}, {name}", components.name()), points.collect())
         };
-        [
+        (
             line("published", &|c| published(components, &[c]).anywhere),
             line("simulated", &|c| {
                 anywhere(&all[components as usize].runs, c)
             }),
-        ]
+        )
     });
+    let (published, lines) = lines.unzip();
     Plot {
         title: "Healthy members declared down when others are slow (Lifeguard paper, figure 2)",
         x_label: "slow members, of 128",
         y_label: "false positives per run",
-        lines: lines.collect(),
+        lines,
+        published,
     }
 }
 

@@ -16,6 +16,9 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
 /// How long the cluster is observed after the crash, matching the figure's time axis.
 const WITHIN: Duration = Duration::from_secs(90);
 
+/// How long the plot continues after the final Down event.
+const PLOT_TAIL_SECONDS: f64 = 4.0;
+
 struct Outcome {
     views: Views,
     sizes: ViewSizes,
@@ -36,11 +39,16 @@ fn table(run: &Run<'_>) -> Table {
     let first: Sample = runs.iter().map(|run| run.first_last.0).collect();
     let last: Sample = runs.iter().map(|run| run.first_last.1).collect();
 
+    let mut lines = runs[0].sizes.lines("").to_vec();
+    for (_, points) in &mut lines {
+        points.retain(|(second, _)| *second <= runs[0].first_last.1 + PLOT_TAIL_SECONDS);
+    }
+
     Table {
         name: EXPERIMENT.name,
         plot: plot(
             "Ten members crash at once (Rapid experiment, simulated)",
-            runs[0].sizes.lines("").to_vec(),
+            lines,
         ),
         source: "Rapid (ATC 2018), figure 8",
         setup: format!(

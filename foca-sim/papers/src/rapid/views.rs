@@ -135,6 +135,7 @@ pub(super) fn plot(title: &'static str, lines: Vec<(String, Vec<(f64, f64)>)>) -
         x_label: "seconds since the first fault",
         y_label: "members listed by a healthy member",
         lines,
+        published: Vec::new(),
     })
 }
 

@@ -104,16 +104,14 @@ fn table(run: &Run<'_>) -> Table {
             title: "Time to detect a crash among 8 to 40 members (SWIM paper, figure 3a)",
             x_label: "protocol periods from the crash to the first suspicion",
             y_label: "cumulative percent of runs",
-            lines: vec![
-                (
-                    "published, one run for each of 29 cluster sizes".to_owned(),
-                    published.distribution(),
-                ),
-                (
-                    "simulated, the same sizes".to_owned(),
-                    figure.distribution(),
-                ),
-            ],
+            lines: vec![(
+                "simulated, 29 cluster sizes".to_owned(),
+                figure.distribution(),
+            )],
+            published: vec![(
+                "published, one run for each of those sizes".to_owned(),
+                published.distribution(),
+            )],
         }),
         source: "SWIM (DSN 2002), section 3.1 and figure 3a",
         setup: SETUP.to_owned(),

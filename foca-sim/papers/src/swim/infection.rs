@@ -47,8 +47,8 @@ fn table(run: &Run<'_>) -> Table {
     let mut rows = Vec::new();
     let names = [
         "published, one run for each size",
-        "epidemic model of the paper",
         "simulated, mean",
+        "epidemic model of the paper",
         "simulated, 5th percentile",
         "simulated, 95th percentile",
     ];
@@ -61,8 +61,8 @@ fn table(run: &Run<'_>) -> Table {
 
         let figures = [
             published,
-            model_periods(members),
             medians.mean(),
+            model_periods(members),
             medians.percentile(5.0),
             medians.percentile(95.0),
         ];
@@ -104,6 +104,7 @@ fn table(run: &Run<'_>) -> Table {
             title: "Time until half of the members know of a crash (SWIM paper, figure 3b)",
             x_label: "members",
             y_label: "protocol periods since detection",
+            published: vec![lines.remove(0)],
             lines,
         }),
         source: "SWIM (DSN 2002), figure 3b and section 4.1",
