@@ -50,6 +50,17 @@ fn stall_at(
     });
 }
 
+/// Runs the member until a call has blocked for a second or more.
+fn run_through_stall(member: &mut BlockingMember) {
+    loop {
+        let start = member.world.net.now();
+        member.run(100 * MILLISECOND);
+        if member.world.net.now() >= start + SECOND {
+            return;
+        }
+    }
+}
+
 fn leader() -> BlockingMember {
     BlockingMember::leader(&Config::lan())
 }
@@ -96,7 +107,8 @@ fn leader_that_keeps_stalling_is_replaced() {
     assert_for_each_call(start, SECOND, |mut member, n| {
         let is_replaced = [(); 2].map(|()| {
             stall_at(&member, n, 4_500 * MILLISECOND, |_, _| {});
-            member.run(9 * SECOND);
+            run_through_stall(&mut member);
+            member.run(4 * SECOND);
             member.world.peer_leads()
         });
         is_replaced == [false, true]
@@ -137,26 +149,36 @@ fn refutation_that_arrives_during_the_stall_counts() {
     });
 }
 
+/// Blocks the `nth` call of a kind, counting from 1. Returns the member just after that.
+fn after_blocking(config: &Config, (kind, nth): (Call, u32), length: Duration) -> BlockingMember {
+    let mut member = BlockingMember::leader(config);
+    let calls = Rc::new(Cell::new(0));
+    let counter = Rc::clone(&calls);
+    member.before_each_call(move |world, call| {
+        counter.set(counter.get() + u32::from(call == kind));
+        if call == kind && counter.get() == nth {
+            world.block(length);
+        }
+    });
+
+    while calls.get() < nth {
+        member.run(MILLISECOND);
+    }
+    member.run(10 * MILLISECOND);
+    member
+}
+
 #[test]
 fn blocked_call_interrupts_the_lead_from_the_threshold_on() {
     for (config, threshold) in [(Config::lan(), 2 * SECOND), (Config::fast(), SECOND)] {
-        for (length, stalls) in [(threshold - MILLISECOND, 0), (threshold, 1)] {
-            let mut member = BlockingMember::leader(&config);
-            let world = Rc::clone(&member.world);
-            let has_blocked = Rc::new(Cell::new(false));
-            let flag = Rc::clone(&has_blocked);
-            member.before_each_call(move |world, call| {
-                if call == Call::Send && !flag.replace(true) {
-                    world.block(length);
-                }
-            });
-
-            while !has_blocked.get() {
-                member.run(MILLISECOND);
+        // One of the first three rounds is idle, and about to sleep.
+        let ends_of_rounds = (1..=3).map(|nth| (Call::ReceiveIcmp, nth));
+        for call in ends_of_rounds.chain([(Call::Send, 1)]) {
+            for (length, stalls) in [(threshold - MILLISECOND, 0), (threshold, 1)] {
+                let member = after_blocking(&config, call, length);
+                assert_eq!(member.world.stalls(), stalls, "{call:?} {length:?}");
+                assert_eq!(member.world.leads(), stalls == 0, "{call:?} {length:?}");
             }
-            member.run(10 * MILLISECOND);
-            assert_eq!(world.stalls(), stalls, "{length:?}");
-            assert_eq!(world.leads(), stalls == 0, "{length:?}");
         }
     }
 }

@@ -19,6 +19,9 @@ use foca_runtime::{Config, Driver, Election, NodeConfig, NodeId, PostcardCodec, 
 
 use crate::support::sim::{Member, MemberHandle, Net, SimIo, WakeFlag};
 
+/// Limit on the polls of one run, so that a driver that never sleeps fails its test.
+const POLLS_MAX: usize = 100_000;
+
 /// What the member is about to do.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Call {
@@ -138,7 +141,10 @@ impl BlockingMember {
     pub(crate) fn run(&mut self, duration: Duration) {
         let end = self.world.net.now() + duration;
         let waker = Waker::from(Arc::clone(&self.wake));
-        while self.world.net.now() < end {
+        for _ in 0..POLLS_MAX {
+            if self.world.net.now() >= end {
+                return;
+            }
             if self.wake.0.swap(false, Ordering::Relaxed) {
                 let poll = Pin::new(&mut self.driver).poll(&mut Context::from_waker(&waker));
                 assert!(poll.is_pending());
@@ -147,6 +153,7 @@ impl BlockingMember {
             self.world
                 .block_until(end, || self.wake.0.load(Ordering::Relaxed));
         }
+        panic!("the driver spins");
     }
 }
 
