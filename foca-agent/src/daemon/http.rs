@@ -79,6 +79,7 @@ impl HttpServer {
         let failed =
             |error: io::Error| Failure::Running(format!("cannot start the HTTP server: {error}"));
         let stopped = spawn_thread("foca-http", run).map_err(failed)?;
+        // The channel closes without a message once the server has started.
         if let Ok(error) = startup.recv() {
             return Err(failed(error));
         }
