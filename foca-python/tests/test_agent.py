@@ -2,6 +2,8 @@
 
 import secrets
 import signal
+import subprocess
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -65,3 +67,25 @@ def test_only_members_with_the_secret_join(
             time.sleep(0.01)
         assert len(outsider.members) == 1
         outsider.leave()
+
+
+def test_agent_checks_the_keys_of_a_python_member(
+    agent: str, run: Callable[..., Program], tmp_path: Path
+) -> None:
+    old, new = secrets.token_hex(32), secrets.token_hex(32)
+    file = tmp_path / "secret"
+    file.write_text(new)
+    # The path of a socket must be short.
+    with tempfile.TemporaryDirectory() as directory:
+        socket = f"{directory}/agent.sock"
+        for secret, code in [(f"{new}\n{old}", 1), (new, 0)]:
+            with blocking.join("127.0.0.1:0", secret=secret, name="app") as node:
+                node.serve(lambda query: "a response to anything")
+                options = ["--control", socket, "-a", node.addr, "--secret-file", str(file)]
+                program = run(agent, "run", "127.0.0.1:0", *options)
+                subprocess.run([agent, "wait", "app", "--agent", socket], check=True)
+                keys = [agent, "keys", "--expect", str(file), "--agent", socket]
+                done = subprocess.run(keys, capture_output=True, text=True, check=False)
+                assert (done.returncode, "2 of 2 members" in done.stdout) == (code, True), done
+                program.kill()
+                program.wait()
