@@ -4,6 +4,7 @@ mod control;
 mod demo;
 mod embedded;
 mod isolated;
+mod keys;
 mod lead;
 mod operating;
 mod query;
