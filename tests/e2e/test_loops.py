@@ -3,6 +3,7 @@
 Each is built with only the dependencies that its header lists.
 """
 
+import os
 import shutil
 import signal
 import socket
@@ -111,3 +112,52 @@ def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -
 
     member.send_signal(signal.SIGCONT)
     assert member.wait_for("Member(Down|Refuted)")[1] == "Refuted"
+
+
+def first_join_request(processes: Processes, *command: str | Path) -> tuple[Process, bytes, tuple]:
+    """Starts `command` with a seed as its last argument. Returns it, its request and its address."""
+    with socket.socket(type=socket.SOCK_DGRAM) as seed:
+        seed.bind(("127.0.0.1", 0))
+        seed.settimeout(TIMEOUT)
+        member = processes.start(*command, ANY_PORT, "{}:{}".format(*seed.getsockname()))
+        return member, *seed.recvfrom(1_500)
+
+
+@pytest.fixture
+def joiner(processes: Processes, example: Path):
+    """A socket, and a join request whose response goes to that socket."""
+    member, request, addr = first_join_request(processes, example)
+    member.kill()
+    member.wait()
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        sender.bind(addr)
+        sender.settimeout(TIMEOUT)
+        yield sender, request
+
+
+def test_response_does_not_wait_for_later_datagrams(processes, example, joiner, tmp_path) -> None:
+    sender, request = joiner
+    # The log is a full pipe, so the member blocks when it rejects a datagram.
+    os.mkfifo(log := tmp_path / "log")
+    with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe:
+        while pipe.write(bytes(4_096)):
+            pass
+        member, _, addr = first_join_request(processes, "sh", "-c", 'exec "$@" 2>"$0"', log, example)
+
+        member.send_signal(signal.SIGSTOP)
+        os.waitpid(member.pid, os.WUNTRACED)
+        sender.sendto(request, addr)
+        sender.sendto(bytes(40), addr)
+        member.send_signal(signal.SIGCONT)
+        assert sender.recvfrom(1_500)[1] == addr
+
+
+def test_junk_is_logged_ever_more_rarely(processes: Processes, example: Path, joiner) -> None:
+    sender, request = joiner
+    member, _, addr = first_join_request(processes, example)
+    for _ in range(100):
+        sender.sendto(bytes(40), addr)
+    # The response shows that the member has read the junk.
+    sender.sendto(request, addr)
+    sender.recv(1_500)
+    assert member.output().count("rejected") == 7
