@@ -8,3 +8,4 @@ mod newcomers;
 mod ready;
 mod seed_aliases;
 mod slow_tags;
+mod stalls;
