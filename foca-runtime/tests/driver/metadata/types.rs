@@ -1,5 +1,6 @@
 //! Typed events beside named ones, and types that change in an upgrade.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use foca_runtime::metadata::{AnyEvent, NamedEvent};
@@ -7,6 +8,7 @@ use foca_runtime::{Config, MemberView, NodeId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::support::log::Log;
 use crate::support::poll::now_or_never;
 use crate::support::sim::{Member, Net};
 
@@ -105,6 +107,58 @@ fn only_raw_bytes_of_the_same_length_are_mistaken() {
 fn event_with_an_unknown_variant_is_undecodable() {
     assert_eq!(deliver(&NewDisk::Hdd), (Some(OldDisk::Hdd), 0));
     assert_eq!(deliver::<OldDisk>(&NewDisk::Ssd), (None, 1));
+}
+
+fn warnings(log: &Log) -> Vec<String> {
+    let text = log.text();
+    let lines = text.lines().filter(|line| line.contains("does not decode"));
+    lines.map(str::to_owned).collect()
+}
+
+#[test]
+fn only_a_typed_event_that_a_typed_subscriber_skips_is_a_warning() {
+    let log = Log::begin();
+    assert_eq!(deliver::<NamedEvent>(&NewDisk::Ssd), (None, 1));
+    assert_eq!(deliver::<OldDisk>(&deploy()), (None, 0));
+    assert!(deliver::<OldDisk>(&(NewDisk::Hdd, "appended")).0.is_some());
+    assert!(deliver::<(OldDisk, String)>(&NewDisk::Hdd).0.is_some());
+    assert_eq!(warnings(&log), [""; 0]);
+
+    deliver::<OldDisk>(&NewDisk::Ssd);
+    let [line] = &warnings(&log)[..] else {
+        panic!("{}", log.text());
+    };
+    assert!(line.contains("WARN an event") && line.contains("OldDisk"));
+}
+
+#[test]
+fn only_typed_metadata_is_a_warning_which_repeats_ever_more_rarely() {
+    let (net, log) = (Net::new(), Log::begin());
+    let mut members = [
+        start(&net, 0, &OldDisk::Hdd),
+        start(&net, 1, &(NewDisk::Hdd, "appended")),
+        // An agent, and one of 0.1.0.
+        start(&net, 2, &()),
+        net.member_with(3, |config| {
+            let config = config.config(Config::lan()).seeds([Net::addr(0)]);
+            config.meta(&BTreeMap::from([("role", "db")]))
+        }),
+    ];
+    let old = members[0].handle.clone();
+    let decodable = || old.view().with_meta::<(OldDisk, u32)>().count();
+    net.run(&mut members.each_mut(), 5 * SECOND);
+    assert_eq!((old.view().len(), decodable()), (4, 2));
+    assert_eq!(warnings(&log), [""; 0]);
+
+    for load in 0..20_u32 {
+        let changed = members[1].handle.set_meta(&(NewDisk::Ssd, load));
+        changed.expect("a small value");
+        net.run(&mut members.each_mut(), 2 * SECOND);
+        assert_eq!(decodable(), 1);
+    }
+    let lines = warnings(&log);
+    assert_eq!(lines.len(), 5, "{lines:?}");
+    assert!(lines[4].contains("OldDisk, u32) (16 so far)") && lines[4].contains("enum variant"));
 }
 
 type Filter = fn(&MemberView<NodeId>) -> bool;
