@@ -1,5 +1,6 @@
 //! The files and sockets that an agent creates.
 
+mod hung_start;
 mod member_file;
 mod restart;
 #[cfg(target_os = "linux")]
