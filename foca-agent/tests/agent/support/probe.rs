@@ -50,6 +50,7 @@ pub(crate) fn has_terminal_interrupt() -> bool {
 }
 
 /// Returns whether the end of `script` sends SIGHUP.
+#[cfg(target_os = "linux")]
 pub(crate) fn has_terminal_hangup() -> bool {
     let trap = "trap ': >caught' HUP";
     terminal_signals("SIGHUP from a closed terminal", trap, |terminal| {
