@@ -30,6 +30,7 @@ fn replicas_form_a_healthy_encrypted_cluster() {
         return;
     }
     let service = &documents("compose.yaml")[0]["services"]["foca"];
+    assert_eq!(service["deploy"]["mode"], "replicated");
     let replicas = 1..=service["deploy"]["replicas"].as_u64().expect("a number");
     let directory = directory("compose");
 
