@@ -12,3 +12,7 @@ mod metadata;
 mod socket;
 mod support;
 mod tcp;
+
+/// Tracks allocations per thread, so concurrent tests do not affect each other's measurements.
+#[global_allocator]
+static ALLOCATOR: foca_core_support::counting::Counting = foca_core_support::counting::Counting;

@@ -3,6 +3,7 @@
 mod added_seeds;
 mod conflict;
 mod late_seeds;
+mod many_seeds;
 mod messages;
 mod newcomers;
 mod ready;
