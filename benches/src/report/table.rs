@@ -47,6 +47,11 @@ pub(super) fn factor(times: f64) -> String {
     format!("{}×", digits(times))
 }
 
+/// Formats a ratio of times with two significant digits, because it varies between machines.
+pub(super) fn rough_factor(times: f64) -> String {
+    factor(format!("{times:.1e}").parse().unwrap_or(times))
+}
+
 /// Formats a number with about three significant digits and thousands separators.
 pub(super) fn digits(value: f64) -> String {
     match value {
@@ -84,6 +89,10 @@ mod tests {
         assert_eq!(
             texts,
             ["0", "0.123", "1", "1.24", "45.7", "123", "1,234,567"]
+        );
+        assert_eq!(
+            [0.751, 1.98, 37.3, 1_839.0].map(rough_factor),
+            ["0.75×", "2×", "37×", "1,800×"]
         );
         assert_eq!(
             [1.23e-7, 4.56e-5, 0.0789, 5.05].map(time),

@@ -1,7 +1,7 @@
 //! Report section on wall time per workload.
 
 use super::sampler::time_interleaved;
-use super::table::{Table, factor, thousands, time};
+use super::table::{Table, rough_factor, thousands, time};
 use super::{Effort, Rows};
 use crate::Implementation;
 use crate::workload::Work;
@@ -96,9 +96,9 @@ fn cells(measured: &Measured) -> Vec<String> {
     let ratios = OTHERS
         .iter()
         .map(|implementation| ratio(*implementation, Implementation::Ours));
-    cells.extend(ratios.map(|ratio| or_dash(ratio.map(factor))));
+    cells.extend(ratios.map(|ratio| or_dash(ratio.map(rough_factor))));
     cells.push(or_dash(
-        ratio(Implementation::Published, Implementation::Foca2).map(factor),
+        ratio(Implementation::Published, Implementation::Foca2).map(rough_factor),
     ));
     cells
 }
