@@ -150,8 +150,11 @@ fn only_typed_metadata_is_a_warning_which_repeats_ever_more_rarely() {
     assert_eq!((old.view().len(), decodable()), (4, 2));
     assert_eq!(warnings(&log), [""; 0]);
 
+    // These values also decode as a map of strings.
     for load in 0..20_u32 {
-        let changed = members[1].handle.set_meta(&(NewDisk::Ssd, load));
+        let changed = members[1]
+            .handle
+            .set_meta(&(NewDisk::Ssd, "", load.to_string()));
         changed.expect("a small value");
         net.run(&mut members.each_mut(), 2 * SECOND);
         assert_eq!(decodable(), 1);
