@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use serde::de::{Deserializer, IntoDeserializer, Visitor};
 use serde::{Deserialize, forward_to_deserialize_any};
 use serde_json::value::RawValue;
-use serde_json::{Error, Result, from_str};
+use serde_json::{Error, Result, Value, from_str};
 
 /// The text of a well-formed JSON value.
 ///
-/// It deserializes like a `serde_json::Value`, in which the last of repeated keys wins. But a
+/// It deserializes like a [`Value`], in which the last of repeated keys wins. But a
 /// `Value` can take 100 times the size of its text, even if nothing of it is kept.
 #[derive(Clone, Copy, Deserialize)]
 pub(crate) struct LazyJson<'a>(#[serde(borrow)] &'a RawValue);
@@ -28,7 +28,8 @@ impl<'de> Deserializer<'de> for LazyJson<'de> {
             let array: Vec<Self> = from_str(text)?;
             array.into_deserializer().deserialize_any(visitor)
         } else {
-            self.0.deserialize_any(visitor)
+            // Errors of a `Value` name no line and column, which would be those within `text`.
+            from_str::<Value>(text)?.deserialize_any(visitor)
         }
     }
 
