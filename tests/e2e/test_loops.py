@@ -115,7 +115,7 @@ def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -
 
 
 def first_join_request(processes: Processes, *command: str | Path) -> tuple[Process, bytes, tuple]:
-    """Starts `command` with a seed as its last argument. Returns it, its request and its address."""
+    """Starts `command` with an address and a seed. Returns it, its request and its address."""
     with socket.socket(type=socket.SOCK_DGRAM) as seed:
         seed.bind(("127.0.0.1", 0))
         seed.settimeout(TIMEOUT)
@@ -142,7 +142,9 @@ def test_response_does_not_wait_for_later_datagrams(processes, example, joiner, 
     with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe:
         while pipe.write(bytes(4_096)):
             pass
-        member, _, addr = first_join_request(processes, "sh", "-c", 'exec "$@" 2>"$0"', log, example)
+        member, _, addr = first_join_request(
+            processes, "sh", "-c", 'exec "$@" 2>"$0"', log, example
+        )
 
         member.send_signal(signal.SIGSTOP)
         os.waitpid(member.pid, os.WUNTRACED)
