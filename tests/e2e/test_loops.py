@@ -114,37 +114,36 @@ def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -
     assert member.wait_for("Member(Down|Refuted)")[1] == "Refuted"
 
 
-def first_join_request(processes: Processes, *command: str | Path) -> tuple[Process, bytes, tuple]:
-    """Starts `command` with an address and a seed. Returns it, its request and its address."""
-    with socket.socket(type=socket.SOCK_DGRAM) as seed:
-        seed.bind(("127.0.0.1", 0))
-        seed.settimeout(TIMEOUT)
-        member = processes.start(*command, ANY_PORT, "{}:{}".format(*seed.getsockname()))
-        return member, *seed.recvfrom(1_500)
+def first_request(processes: Processes, *command: str | Path) -> tuple[Process, bytes, tuple, str]:
+    """Adds a seed to `command`. Returns the member, its join request, its address and the seed."""
+    with socket.socket(type=socket.SOCK_DGRAM) as absent:
+        absent.bind(("127.0.0.1", 0))
+        absent.settimeout(TIMEOUT)
+        seed = "{}:{}".format(*absent.getsockname())
+        return processes.start(*command, seed), *absent.recvfrom(1_500), seed
 
 
 @pytest.fixture
 def joiner(processes: Processes, example: Path):
-    """A socket, and a join request whose response goes to that socket."""
-    member, request, addr = first_join_request(processes, example)
+    """A socket, a join request in its name, and the free address that the request is for."""
+    member, request, addr, seed = first_request(processes, example, ANY_PORT)
     member.kill()
     member.wait()
     with socket.socket(type=socket.SOCK_DGRAM) as sender:
         sender.bind(addr)
         sender.settimeout(TIMEOUT)
-        yield sender, request
+        yield sender, request, seed
 
 
 def test_response_does_not_wait_for_later_datagrams(processes, example, joiner, tmp_path) -> None:
-    sender, request = joiner
+    sender, request, seed = joiner
     # The log is a full pipe, so the member blocks when it rejects a datagram.
     os.mkfifo(log := tmp_path / "log")
     with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe:
         while pipe.write(bytes(4_096)):
             pass
-        member, _, addr = first_join_request(
-            processes, "sh", "-c", 'exec "$@" 2>"$0"', log, example
-        )
+        command = "sh", "-c", 'exec "$@" 2>"$0"', log, example, seed
+        member, _, addr, _ = first_request(processes, *command)
 
         member.send_signal(signal.SIGSTOP)
         os.waitpid(member.pid, os.WUNTRACED)
@@ -155,8 +154,8 @@ def test_response_does_not_wait_for_later_datagrams(processes, example, joiner, 
 
 
 def test_junk_is_logged_ever_more_rarely(processes: Processes, example: Path, joiner) -> None:
-    sender, request = joiner
-    member, _, addr = first_join_request(processes, example)
+    sender, request, seed = joiner
+    member, _, addr, _ = first_request(processes, example, seed)
     for _ in range(100):
         sender.sendto(bytes(40), addr)
     # The response shows that the member has read the junk.
