@@ -43,7 +43,8 @@ invariants! {
     /// not become ready as a separate cluster.
     Island => "island";
     /// A member that becomes ready has the metadata tags of all members that were already in the
-    /// cluster.
+    /// cluster. If joining members together fetch over 400 kB from one of them, its tags arrive
+    /// within three seconds instead.
     ReadyTags => "ready-tags";
     /// A member whose process is stalled fails its liveness check, whereas a member that is only
     /// partitioned passes the check.

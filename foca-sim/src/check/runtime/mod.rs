@@ -20,6 +20,7 @@ mod load;
 mod outcome;
 mod plan;
 mod process;
+mod ready_tags;
 mod roster;
 mod run;
 mod scripted_faults;

@@ -8,6 +8,9 @@ use foca_sim_network::random::Dice;
 use crate::Link;
 use crate::check::{Feature, Plan, Selection};
 
+/// The runtime's default join timeout.
+pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Default maximum cluster size without [`Feature::Crowds`].
 pub const NODES_MAX: u16 = 9;
 

@@ -7,9 +7,9 @@ use foca_runtime::limits::EVENTS_MAX;
 use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::history::{converge, expect_delivery};
 use crate::check::runtime::invariant::Invariant;
+use crate::check::runtime::plan::JOIN_TIMEOUT;
 use crate::check::runtime::run::Run;
 use crate::check::runtime::sent_events::EVICTS_WITHIN;
-use crate::check::runtime::workload::JOIN_TIMEOUT;
 use crate::check::runtime::world::{draw, shuffled};
 
 /// Restarts two seeds, which send events before the running members have found them.

@@ -7,10 +7,10 @@ use crate::Link;
 use crate::check::Plan;
 use crate::check::runtime::faults::DRILL;
 use crate::check::runtime::invariant::Invariant;
+use crate::check::runtime::plan::JOIN_TIMEOUT;
 use crate::check::runtime::plan::round_trip_max;
 use crate::check::runtime::process::ALIAS_PORT;
 use crate::check::runtime::run::Run;
-use crate::check::runtime::workload::JOIN_TIMEOUT;
 
 /// Number of extra hosts reserved for joining members.
 pub(super) const SPARE_HOSTS: u16 = 2;
