@@ -326,6 +326,8 @@ async fn graceful_leave_waits_for_the_transport_within_its_timeout() {
 async fn only_a_plaintext_transport_causes_a_warning() {
     let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("plaintext.log");
     let file = std::fs::File::create(&path).expect("a log file");
+    // With a single subscriber, another test's thread could disable a callsite for all.
+    let _second = tracing_subscriber::registry().set_default();
     let _guard = tracing_subscriber::fmt()
         .with_writer(file)
         .finish()

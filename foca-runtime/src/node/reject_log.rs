@@ -143,6 +143,8 @@ mod tests {
     }
 
     fn logged(scenario: impl FnOnce(&mut RejectLog<std::net::SocketAddr>)) -> Vec<String> {
+        // With a single subscriber, another test's thread could disable a callsite for all.
+        let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
         let lines = Lines::default();
         tracing::subscriber::with_default(lines.clone(), || scenario(&mut RejectLog::new()));
         lines.0.lock().unwrap().clone()
