@@ -1,5 +1,7 @@
 //! The conformance suite on smol and on async-std.
 
+#[path = "../../foca-runtime-tokio/tests/ports/mod.rs"]
+mod ports;
 #[cfg(target_os = "linux")]
 #[path = "../../foca-runtime-tokio/tests/skip/mod.rs"]
 mod skip;
@@ -21,7 +23,7 @@ impl Shell for Smol {
     type Io = SmolIo;
 
     fn bind(&self, addr: SocketAddr) -> io::Result<SmolIo> {
-        bind(addr)
+        bind(ports::reserve(addr))
     }
 
     fn local_addr(&self, io: &SmolIo) -> io::Result<SocketAddr> {
@@ -47,7 +49,7 @@ impl Shell for AsyncStd {
     type Io = SmolIo;
 
     fn bind(&self, addr: SocketAddr) -> io::Result<SmolIo> {
-        bind(addr)
+        bind(ports::reserve(addr))
     }
 
     fn local_addr(&self, io: &SmolIo) -> io::Result<SocketAddr> {

@@ -1,5 +1,6 @@
 //! The conformance suite on the current-thread and multi-thread runtimes, and custom transports.
 
+mod ports;
 #[cfg(target_os = "linux")]
 mod skip;
 mod tcp;
@@ -26,7 +27,7 @@ impl Shell for Tokio {
     type Io = TokioIo;
 
     fn bind(&self, addr: SocketAddr) -> io::Result<TokioIo> {
-        bind(addr)
+        bind(ports::reserve(addr))
     }
 
     fn local_addr(&self, io: &TokioIo) -> io::Result<SocketAddr> {

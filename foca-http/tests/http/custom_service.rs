@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::future::{Ready, ready};
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
-use std::path::Path;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
@@ -39,8 +38,9 @@ impl Service<Request<Bytes>> for BodyLength {
 #[test]
 fn custom_service_receives_complete_bodies() {
     let cluster = TestCluster::new(Limits::default());
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("control.sock");
-    let _ = std::fs::remove_file(&path);
+    // A socket's path must be shorter than that of a checkout may be.
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("control.sock");
     let mut limits = Limits::default();
     limits.body_bytes_max = 65_536;
     let service = BodyLength(cluster.service.clone());

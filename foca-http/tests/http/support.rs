@@ -10,6 +10,8 @@ use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::ports;
+
 /// Timeout for each condition that a test waits for.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -144,6 +146,7 @@ fn member(
     tags: &[(&str, &str)],
 ) -> Handle {
     let _guard = runtime.enter();
+    let addr = ports::reserve(addr);
     let io = wait_for("the port is free", || bind(addr).ok());
     let me = NodeId::starting_now(io.local_addr().expect("local address"));
     let config = NodeConfig::new(me, PostcardCodec)

@@ -8,7 +8,7 @@ use std::time::Duration;
 use foca_runtime::testing::{Shell, within};
 use foca_runtime::{Addresses, Transports};
 
-use crate::{Sockets, bind_transports, executor, join};
+use crate::{Sockets, bind_transports, executor, join, ports};
 
 struct OverTcp<S>(S);
 
@@ -16,7 +16,7 @@ impl<S: Shell> Shell for OverTcp<S> {
     type Io = Sockets;
 
     fn bind(&self, addr: SocketAddr) -> io::Result<Sockets> {
-        bind_transports(addr, Transports::Tcp)
+        bind_transports(ports::reserve(addr), Transports::Tcp)
     }
 
     fn local_addr(&self, io: &Sockets) -> io::Result<SocketAddr> {
