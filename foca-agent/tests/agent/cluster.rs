@@ -3,7 +3,7 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use crate::support::harness::{Agent, TIMEOUT, directory, wait_until};
+use crate::support::harness::{Agent, TIMEOUT, directory};
 
 /// Longer than the graceful leave timeout.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(6);
@@ -96,7 +96,7 @@ fn peers_use_the_advertised_address() {
             .filter(|line| line.contains("nothing is encrypted"))
             .count()
     };
-    wait_until(TIMEOUT, "the warning", || (warnings(&a) == 1).then_some(()));
+    a.wait_until(TIMEOUT, "the warning", || (warnings(&a) == 1).then_some(()));
     assert_eq!(warnings(&b), 0, "{:?}", b.log());
 }
 
@@ -111,7 +111,7 @@ fn other_cluster_names_are_rejected_and_logged() {
         "127.0.0.1:0",
         &["--cluster", "two", "-a", &seed],
     );
-    wait_until(TIMEOUT, "the reason is logged", || {
+    a.wait_until(TIMEOUT, "the reason is logged", || {
         let log = a.log();
         log.iter()
             .any(|line| {
@@ -169,7 +169,7 @@ fn unresponsive_seeds_are_logged() {
         "127.0.0.1:0",
         &["--cluster", "unanswered", "-a", &seed],
     );
-    wait_until(TIMEOUT, "the unresponsive seed is logged", || {
+    a.wait_until(TIMEOUT, "the unresponsive seed is logged", || {
         let log = a.log();
         let line = log.iter().find(|line| line.contains("no answer for 1"))?;
         assert!(line.contains("WARN") && line.contains(&seed), "{line}");

@@ -246,7 +246,7 @@ fn slow_queries_lock_out_no_other_command() {
         assert_eq!(code, 0, "{line}: {error}");
     }
     queries[0].shutdown(Shutdown::Both).expect("it is open");
-    queries[0] = wait_until(TIMEOUT, "a cancelled query frees its slot", || query("200"));
+    queries[0] = agent.wait_until(TIMEOUT, "a cancelled query frees its slot", || query("200"));
     // Unlike SIGKILL, this stops the handlers as well.
     agent.signal("TERM");
     assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));

@@ -3,7 +3,9 @@
 use std::fs;
 use std::net::UdpSocket;
 
-use crate::support::harness::{HANG_TIMEOUT, TIMEOUT, command, directory, run_to_completion};
+use crate::support::harness::{
+    HANG_TIMEOUT, TIMEOUT, command, directory, reserved_addr, run_to_completion,
+};
 
 /// Asserts that `foca-agent run` with these arguments exits with `code` and prints only the error
 /// `line`.
@@ -113,10 +115,7 @@ fn unusable_seeds_are_rejected() {
 
 #[test]
 fn unreachable_identity_is_rejected() {
-    let port = UdpSocket::bind("127.0.0.1:0")
-        .and_then(|socket| socket.local_addr())
-        .expect("a port that was free a moment ago")
-        .port();
+    let port = reserved_addr().port();
     assert_rejected(
         &[&format!("127.0.0.1:{port}"), "-i", "0.0.0.0"],
         6,

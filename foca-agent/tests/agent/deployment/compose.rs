@@ -2,9 +2,7 @@
 
 use std::process::Command;
 
-use crate::support::harness::{
-    Agent, TIMEOUT, directory, launcher, run_to_completion, wait_for_text, wait_until,
-};
+use crate::support::harness::{Agent, TIMEOUT, directory, launcher, run_to_completion};
 use crate::support::namespace::{is_isolated, replace_etc, run};
 use crate::support::probe::has_tool;
 use crate::support::yaml::{documents, has_pyyaml, text};
@@ -65,11 +63,11 @@ fn replicas_form_a_healthy_encrypted_cluster() {
 
     let members = [1, 2, 3].map(|n| ([172, 18, 0, n], 7946).into());
     for (n, agent) in replicas.zip(&agents) {
-        wait_until(TIMEOUT, health_check, || {
+        agent.wait_until(TIMEOUT, health_check, || {
             succeeds(n, health_check).then_some(())
         });
         agent.wait_for_file(&members);
-        wait_for_text(|| agent.log(), "sealed with key");
+        agent.wait_for_text("sealed with key");
     }
 
     // Other services use the service's name, and a browser the published port.

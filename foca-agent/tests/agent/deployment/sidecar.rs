@@ -98,7 +98,7 @@ fn recipe_publishes_follows_sends_and_drains() {
     follower.wait_for(&["web1", "web2"]);
 
     assert!(call(&socket, "send_event").0);
-    wait_until(TIMEOUT, "a server receives the event", || {
+    web2.wait_until(TIMEOUT, "a server receives the event", || {
         let (_, log) = cli(&web2_socket, "log --type user");
         log.ends_with("  deploy v2\n").then_some(())
     });

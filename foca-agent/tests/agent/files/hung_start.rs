@@ -1,17 +1,10 @@
 //! Files that keep the agent from starting.
 
 use std::fs;
-use std::process::{Command, Stdio};
 
-use crate::support::harness::{KillOnDrop, Lines, command, directory, launcher, wait_for_text};
+use crate::support::harness::{Process, command, directory, launcher};
 
 const RUN: [&str; 3] = ["run", "127.0.0.1:0", "--control=none"];
-
-fn spawn(mut command: Command) -> (KillOnDrop, Lines) {
-    let mut agent = KillOnDrop(command.stderr(Stdio::piped()).spawn().expect("it starts"));
-    let log = Lines::new(agent.0.stderr.take().expect("piped"));
-    (agent, log)
-}
 
 #[test]
 fn input_that_does_not_arrive_is_named() {
@@ -27,13 +20,13 @@ fn input_that_does_not_arrive_is_named() {
         assert!(made.expect("a pipe").success());
         let mut run = command(&RUN);
         run.arg(option).arg(&pipe);
-        (spawn(run), pipe, contents)
+        (Process::spawn(&mut run), pipe, contents)
     });
 
-    for ((_agent, log), pipe, contents) in agents {
-        wait_for_text(|| log.snapshot(), &format!("still waiting for {pipe:?}"));
+    for (agent, pipe, contents) in agents {
+        agent.wait_for_text(&format!("still waiting for {pipe:?}"));
         fs::write(pipe, contents).expect("a reader");
-        wait_for_text(|| log.snapshot(), "listening on");
+        agent.wait_for_text("listening on");
     }
 }
 
@@ -55,16 +48,16 @@ fn only_a_disk_that_hangs_for_seconds_is_named() {
         }
         strace.arg(env!("CARGO_BIN_EXE_foca-agent"));
         strace.args(RUN).arg("--state").arg(&state);
-        (spawn(strace), state, seconds > 5)
+        (Process::spawn(&mut strace), state, seconds > 5)
     };
 
-    for ((_agent, log), state, is_named) in [
+    for (agent, state, is_named) in [
         start("hung-read", "read", 8),
         start("hung-write", "fsync", 8),
         start("slow-read", "read", 1),
     ] {
-        wait_for_text(|| log.snapshot(), "listening on");
-        let log = log.snapshot().join("\n");
+        agent.wait_for_text("listening on");
+        let log = agent.log().join("\n");
         let warning = format!("WARN still waiting for {state:?}");
         assert_eq!(log.contains(&warning), is_named, "{log}");
     }

@@ -28,7 +28,7 @@ fn file_is_written_when_its_directory_returns() {
         &["--cluster", "file", "-a", &seed],
     );
     b.wait_for_file(&[a.addr, b.addr]);
-    wait_until(TIMEOUT, "the problem is logged", || {
+    a.wait_until(TIMEOUT, "the problem is logged", || {
         let log = a.log();
         log.iter()
             .any(|line| line.contains("ERROR") && line.contains("out of date"))
@@ -54,7 +54,7 @@ fn removed_or_emptied_file_is_restored() {
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &["--cluster", "removed"]);
     let list = format!("{}\n", a.addr);
     fs::remove_file(&path).expect("the path exists");
-    wait_until(TIMEOUT, "it is back", || {
+    a.wait_until(TIMEOUT, "it is back", || {
         fs::read_to_string(&path).ok().filter(|file| *file == list)
     });
     File::create(&path).expect("a writable file");
@@ -71,10 +71,10 @@ fn idle_agent_has_one_thread() {
     let extra_args = ["--cluster", "threads", "--members-json", json_path];
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
     fs::remove_file(&json).expect("the path exists");
-    wait_until(TIMEOUT, "the writer thread restores the file", || {
+    a.wait_until(TIMEOUT, "the writer thread restores the file", || {
         json.exists().then_some(())
     });
-    wait_until(TIMEOUT, "only the member's thread is left", || {
+    a.wait_until(TIMEOUT, "only the member's thread is left", || {
         (a.threads() == 1).then_some(())
     });
 }

@@ -3,11 +3,10 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use crate::support::harness::{
-    Agent, HANG_TIMEOUT, KillOnDrop, Lines, TIMEOUT, command, directory, launcher,
-    run_to_completion, signal, wait_for_text,
+    Agent, HANG_TIMEOUT, Process, TIMEOUT, command, directory, launcher, run_to_completion, signal,
 };
 use crate::support::namespace::{bind_mount, is_isolated};
 use crate::support::probe::has_tool;
@@ -68,18 +67,14 @@ fn failed_close_keeps_the_old_list_and_is_reported() {
     agent.wait_for_file(&[agent.addr]);
 
     let mut strace = failing("close");
-    strace
-        .arg(format!("-p{}", agent.pid()))
-        .stderr(Stdio::piped());
-    let mut strace = KillOnDrop(strace.spawn().expect("it starts"));
-    let output = Lines::new(strace.0.stderr.take().expect("piped"));
-    wait_for_text(|| output.snapshot(), "attached");
+    let strace = Process::spawn(strace.arg(format!("-p{}", agent.id())));
+    strace.wait_for_text("attached");
 
     let peer = Agent::start(&directory, "peer", "127.0.0.1:8001", &["-a127.0.0.1:8000"]);
-    wait_for_text(|| agent.log(), &format!("is out of date: {DISK_FULL}"));
+    agent.wait_for_text(&format!("is out of date: {DISK_FULL}"));
     assert_eq!(agent.file(), "127.0.0.1:8000\n");
 
-    signal(strace.0.id(), "TERM");
+    signal(strace.id(), "TERM");
     agent.wait_for_file(&[agent.addr, peer.addr]);
 }
 
@@ -118,7 +113,7 @@ fn backup_that_was_not_stored_does_not_count() {
             .args(["run", "127.0.0.1:0", "--state"])
             .arg(path("state"));
         let agent = Agent::spawn(command, path("list"));
-        wait_for_text(|| agent.log(), &format!("its backup failed: {DISK_FULL}"));
+        agent.wait_for_text(&format!("its backup failed: {DISK_FULL}"));
 
         // A foreign member file is renamed instead.
         fs::write(path("foreign"), "precious").expect("a file");
@@ -127,7 +122,7 @@ fn backup_that_was_not_stored_does_not_count() {
         let mut command = agent_failing(call, &path("foreign.backup-1"));
         command.args(["run", "127.0.0.1:0"]);
         let agent = Agent::spawn(command, path("foreign"));
-        wait_for_text(|| agent.log(), "its contents are kept");
+        agent.wait_for_text("its contents are kept");
         assert_eq!(inode("foreign.backup-1"), original, "{call}");
     }
 }

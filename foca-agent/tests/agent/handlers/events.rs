@@ -152,7 +152,7 @@ mv "$OUT.new" "$OUT"
     let _web1 = web("web1");
     let web2 = web("web2");
     let names = |names: &[&str]| {
-        wait_until(TIMEOUT, &format!("the list is {names:?}"), || {
+        a.wait_until(TIMEOUT, &format!("the list is {names:?}"), || {
             let list: Value = serde_json::from_slice(&fs::read(&out).ok()?).expect("complete JSON");
             let members = list["members"].as_array().expect("a list");
             let found: Vec<&str> = members
@@ -211,7 +211,7 @@ fn handlers_receive_events_and_respond_to_queries() {
     for event in ["event other", "event deploy v2", "event deploy v3"] {
         assert_eq!(cli(&b_socket, event).0, 0);
     }
-    wait_until(TIMEOUT, "both events are handled", || {
+    a.wait_until(TIMEOUT, "both events are handled", || {
         let handled = fs::read_to_string(&out).ok()?;
         let lines: Vec<&str> = handled.lines().collect();
         let is_right = |line: &&str| line.starts_with("user deploy ");
@@ -221,7 +221,7 @@ fn handlers_receive_events_and_respond_to_queries() {
     let (_, shown) = cli(&a_socket, "info");
     let failed = "handler query=echo not me; exit 3 failed last time, with exit code 3\n";
     assert!(shown.ends_with(failed), "{shown}");
-    let info = wait_until(TIMEOUT, "both runs are counted", || {
+    let info = a.wait_until(TIMEOUT, "both runs are counted", || {
         let info: Value = serde_json::from_str(&cli(&a_socket, "info --json").1).expect("JSON");
         (info["handlers"][3]["runs"] == 2).then_some(info)
     });
@@ -257,7 +257,7 @@ fn filters_match_a_sender_that_has_just_left() {
         job.signal("TERM");
         job.wait_for_exit(TIMEOUT);
     }
-    wait_until(TIMEOUT, "only the matching senders' events run", || {
+    server.wait_until(TIMEOUT, "only the matching senders' events run", || {
         let handled = fs::read_to_string(&out).ok()?;
         ["a\nd\n", "d\na\n"].contains(&&*handled).then_some(())
     });
@@ -288,14 +288,14 @@ fn orphans_are_reaped_by_pid_1() {
     ]);
     let agent = Agent::spawn(run, directory("orphans").join("members"));
     agent.wait_for_line("failed with exit code 3");
-    wait_until(TIMEOUT, "the handler times out", || {
+    agent.wait_until(TIMEOUT, "the handler times out", || {
         let is_timeout = |line: &String| line.contains("timed out after 1s");
         agent.log().iter().any(is_timeout).then_some(())
     });
     let children = |pid: &str| {
         fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).expect("it runs")
     };
-    let pid_1 = children(&agent.pid().to_string());
+    let pid_1 = children(&agent.id().to_string());
     wait_until(TIMEOUT, "no zombie is left", || {
         children(pid_1.trim()).is_empty().then_some(())
     });

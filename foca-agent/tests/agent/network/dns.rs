@@ -6,9 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use crate::support::client::{TestCluster, cli_output};
-use crate::support::harness::{
-    Agent, KillOnDrop, Lines, TIMEOUT, directory, launcher, wait_for_text, wait_until,
-};
+use crate::support::harness::{Agent, KillOnDrop, Lines, TIMEOUT, directory, launcher, wait_until};
 use crate::support::http::wait_for_faults;
 use crate::support::namespace::{bind_mount, is_isolated, replace_etc, run};
 
@@ -25,7 +23,7 @@ fn seed_name_can_appear_late_and_change() {
     let extra_args = ["--cluster", "late", "-a", "seed.test:8000"];
     let b = Agent::start(&directory, "b", "127.0.0.2:8000", &extra_args);
     b.wait_for_line("announcing to seed.test:8000");
-    wait_until(TIMEOUT, "the failed lookup is logged", || {
+    b.wait_until(TIMEOUT, "the failed lookup is logged", || {
         let log = b.log();
         let is_missed = |line: &String| line.contains("seed seed.test:8000 has no address");
         log.iter().any(is_missed).then_some(())
@@ -110,13 +108,13 @@ fn seeds_are_a_fault_only_while_no_configured_one_resolves() {
     let missing = "seed gone.test:7946 has no address";
     for other in ["seed.test", "127.0.0.9", "127.0.0.1:8000"] {
         let (agent, _) = start(&format!("-a gone.test -a {other}"));
-        wait_for_text(|| agent.log(), missing);
+        agent.wait_for_text(missing);
         wait_for_faults(&agent, &[]);
     }
 
     let (agent, socket) = start("");
     assert_eq!(cli_output(&socket, "join gone.test").0, 1);
-    wait_for_text(|| agent.log(), missing);
+    agent.wait_for_text(missing);
     wait_for_faults(&agent, &[]);
     drop(agent);
 

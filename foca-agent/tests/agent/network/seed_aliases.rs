@@ -3,7 +3,7 @@
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::{io, thread};
 
-use crate::support::harness::{Agent, command, directory, wait_for_text};
+use crate::support::harness::{Agent, command, directory};
 use crate::support::namespace::{agent, is_isolated, run};
 
 const SECRET: &str = "1111111111111111111111111111111111111111111111111111111111111111";
@@ -92,10 +92,7 @@ fn service_address_that_leads_back_over_udp_is_named() {
     });
     let command = agent(&format!("{JOINER} -a {SERVICE} -a {MEMBER}"));
     let joiner = Agent::spawn(command, directory("service-udp").join("joiner"));
-    wait_for_text(
-        || joiner.log(),
-        &format!("from {SERVICE}: it leads back to this node"),
-    );
+    joiner.wait_for_text(&format!("from {SERVICE}: it leads back to this node"));
     // A published port looks the same, and is not harmless on the first member either.
     let log = joiner.log();
     let warning = log.iter().find(|line| line.contains("leads back"));
@@ -105,8 +102,5 @@ fn service_address_that_leads_back_over_udp_is_named() {
         "{warning}"
     );
     assert!(!warning.contains("all is well"), "{warning}");
-    wait_for_text(
-        || joiner.log(),
-        &format!("from {MEMBER}: no member runs there"),
-    );
+    joiner.wait_for_text(&format!("from {MEMBER}: no member runs there"));
 }

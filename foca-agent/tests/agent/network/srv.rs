@@ -9,7 +9,7 @@ use std::{fs, thread};
 use simple_dns::rdata::{RData, SRV};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
 
-use crate::support::harness::{Agent, directory, wait_for_text};
+use crate::support::harness::{Agent, directory};
 use crate::support::http::get;
 use crate::support::namespace::{agent, is_isolated, outcome, replace_etc, run};
 
@@ -330,7 +330,7 @@ fn lookup_errors_name_their_cause() {
     ] {
         fs::write(&config, text).expect("a file");
         let agent = Agent::spawn(agent(&line), directory.join("members"));
-        wait_for_text(|| agent.log(), problem);
+        agent.wait_for_text(problem);
     }
     for name in ["", "a..b", "_gossip._udp.example.test:7946"] {
         assert_eq!(outcome(&format!("-a dnssrv+{name}")).0, Some(3), "{name}");
@@ -364,7 +364,7 @@ fn resolv_conf_can_appear_late() {
     let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
     let joiner = Agent::spawn(agent(&line), directory.join("joiner"));
     // An empty configuration selects the local name server, which is not running.
-    wait_for_text(|| joiner.log(), "will retry: name server");
+    joiner.wait_for_text("will retry: name server");
     fs::write("/etc/managed.conf", "nameserver 127.0.0.2\n").expect("a file");
     joiner.wait_for_file(&[seed.addr, joiner.addr]);
     let log = joiner.log();

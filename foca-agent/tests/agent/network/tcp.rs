@@ -140,8 +140,6 @@ fn keys_retries_on_a_new_connection_and_accepts_a_late_response() {
 fn garbage_connections_stop_neither_members_nor_a_newcomer() {
     use std::net::TcpStream;
 
-    use crate::support::harness::wait_until;
-
     let (directory, secret) = with_secret("tcp-garbage");
     // Far fewer file descriptors than connections.
     let mut run = crate::support::harness::launcher("sh");
@@ -170,7 +168,7 @@ fn garbage_connections_stop_neither_members_nor_a_newcomer() {
         let series = format!(r#"foca_transport_tcp_closed_total{{reason="{reason}"}}"#);
         metric(&a, &series)
     };
-    wait_until(TIMEOUT, "all garbage connections are closed", || {
+    a.wait_until(TIMEOUT, "all garbage connections are closed", || {
         (closed("unverified_max") + closed("verify_timeout") >= 200).then_some(())
     });
     assert_eq!((closed("inbound_max"), closed("out_of_files")), (0, 0));

@@ -39,7 +39,7 @@ fn survive_garbage(test: &str, options: &[&str]) {
     for agent in [&a, &b, &c] {
         agent.wait_for_file(&[a.addr, b.addr, c.addr]);
     }
-    wait_until(TIMEOUT, "a reason is logged", || {
+    a.wait_until(TIMEOUT, "a reason is logged", || {
         let log = a.log();
         log.iter()
             .any(|line| line.contains("rejected") && line.contains(" was "))

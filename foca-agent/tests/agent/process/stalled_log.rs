@@ -30,7 +30,7 @@ fn spawn_full(mut command: Command, is_nonblocking: bool) -> (KillOnDrop, UnixSt
 fn join_stalled(seed: &Agent) -> (KillOnDrop, UnixStream) {
     let seed_addr = seed.addr.to_string();
     let stalled = spawn_stalled(command(&["run", "127.0.0.1:0", "-a", &seed_addr]));
-    wait_until(TIMEOUT, "the agent joins", || {
+    seed.wait_until(TIMEOUT, "the agent joins", || {
         (seed.file().lines().count() == 2).then_some(())
     });
     stalled
@@ -71,7 +71,7 @@ fn no_line_is_lost_if_stderr_is_non_blocking() {
     let seed = Agent::start(&directory("non-blocking-log"), "seed", "127.0.0.1:0", &[]);
     let run = command(&["run", "127.0.0.1:0", "-a", &seed.addr.to_string()]);
     let (child, reader) = spawn_full(run, true);
-    wait_until(TIMEOUT, "the agent joins", || {
+    seed.wait_until(TIMEOUT, "the agent joins", || {
         (seed.file().lines().count() == 2).then_some(())
     });
     let log = Lines::new(reader);

@@ -16,7 +16,7 @@ use tower_service::Service as _;
 
 use crate::support::client::{cli, cli_output};
 use crate::support::harness::{
-    Agent, TIMEOUT, directory, launcher, run_to_completion, runtime_directory, wait_until,
+    Agent, TIMEOUT, directory, launcher, run_to_completion, runtime_directory,
 };
 use crate::support::http::wait_for_faults;
 use crate::support::namespace::{bind_mount, is_isolated};
@@ -59,7 +59,7 @@ fn start_unprivileged(directory: &Path) -> Agent {
 
 /// Sets the soft limit of tasks, for the agent's process only.
 fn limit_tasks(agent: &Agent, tasks: rlim_t) {
-    let (pid, limit) = (agent.pid().to_string(), format!("--nproc={tasks}:"));
+    let (pid, limit) = (agent.id().to_string(), format!("--nproc={tasks}:"));
     let output = run_to_completion(
         TIMEOUT,
         unprivileged(NOBODY, &["prlimit", "--pid", &pid, &limit]),
@@ -68,7 +68,7 @@ fn limit_tasks(agent: &Agent, tasks: rlim_t) {
 }
 
 fn wait_for_log(agent: &Agent, parts: &[&str]) {
-    wait_until(TIMEOUT, &format!("a log line with {parts:?}"), || {
+    agent.wait_until(TIMEOUT, &format!("a log line with {parts:?}"), || {
         let mut lines = agent.log().into_iter();
         lines.find(|line| parts.iter().all(|part| line.contains(part)))
     });
@@ -132,7 +132,7 @@ fn agent_works_again_after_the_limit() {
         "127.0.0.1:8003",
         &["-a", "127.0.0.1:8000"],
     );
-    wait_until(TIMEOUT, "the handler runs again", || {
+    agent.wait_until(TIMEOUT, "the handler runs again", || {
         let joined = fs::read_to_string("joined").ok()?;
         joined.contains("127.0.0.1:8003").then_some(())
     });

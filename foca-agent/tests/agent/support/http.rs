@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use crate::support::harness::{Agent, TIMEOUT, wait_until};
+use crate::support::harness::{Agent, TIMEOUT};
 
 /// Sends a `GET` request to the agent, and returns the response including its headers.
 pub(crate) fn get(agent: &Agent, path: &str) -> String {
@@ -11,7 +11,7 @@ pub(crate) fn get(agent: &Agent, path: &str) -> String {
 }
 
 pub(crate) fn send(agent: &Agent, method: &str, path: &str) -> String {
-    let addr = wait_until(TIMEOUT, "the agent logs its HTTP address", || {
+    let addr = agent.wait_until(TIMEOUT, "the agent logs its HTTP address", || {
         let log = agent.log();
         let (_, rest) = log.iter().find_map(|line| line.split_once("http://"))?;
         rest.strip_suffix('/').map(str::to_owned)
@@ -27,7 +27,7 @@ pub(crate) fn send(agent: &Agent, method: &str, path: &str) -> String {
 
 /// Waits until the agent's metrics list exactly these faults.
 pub(crate) fn wait_for_faults(agent: &Agent, kinds: &[&str]) {
-    wait_until(TIMEOUT, &format!("the faults are {kinds:?}"), || {
+    agent.wait_until(TIMEOUT, &format!("the faults are {kinds:?}"), || {
         let metrics = get(agent, "/metrics");
         let found = metrics.lines().filter_map(|line| {
             let (_, kind) = line.split_once("_fault{kind=\"")?;

@@ -49,7 +49,7 @@ fn escaped_processes_stop_and_bystanders_survive() {
         r#"sleep 700 & (until [ -e go ]; do sleep 0.1; done; setsid sleep 700 &) & exec "$@""#;
     let handler = "--handler=user:go=: >go; setsid sleep 700 >/dev/null 2>&1 &";
     let script = "(setsid sleep 600 &); setsid -w sleep 600 & timeout 1h sleep 600; :";
-    let mut wrapper = start_from(entry, &[handler], script);
+    let wrapper = start_from(entry, &[handler], script);
     wait_for_processes("sleep 600", 3);
     wrapper.cli("event go");
     wait_for_processes("sleep 700", 3);
@@ -127,7 +127,7 @@ fn no_descendant_outlives_a_killed_wrapper() {
         "setsid -w sh -c 'sleep 600 & sleep 1; kill -9 $WRAPPER; wait'; :",
     ]
     .map(|script| start_from(r#"sleep 700 & WRAPPER=$$ exec "$@""#, &[], script));
-    for mut wrapper in wrappers {
+    for wrapper in wrappers {
         assert_eq!(wrapper.process.wait().code(), None);
     }
     wait_for_processes("foca-agent _subreaper", 0);
@@ -182,7 +182,7 @@ fn processes_that_keep_forking_are_killed() {
     // Each generation starts a session and the next generation, and exits.
     let script = r#"trap '' TERM; export hop='sleep 600 & sleep 0.02; setsid sh -c "$hop" &'
                     sh -c "$hop"; exit 7"#;
-    let mut wrapper = start(script);
+    let wrapper = start(script);
     wrapper.wait_for("sent SIGKILL");
     assert_eq!(wrapper.process.wait().code(), Some(7));
     assert_eq!(processes("sleep").len(), 0);
@@ -211,7 +211,7 @@ fn process_of_another_user_is_named_and_fails_the_wrapper() {
     for (wrapper, _) in &wrappers {
         wrapper.cli("tags election=");
     }
-    for (mut wrapper, has_proc) in wrappers {
+    for (wrapper, has_proc) in wrappers {
         let name = wrapper.wait_for("started").replace("started", "process") + r#" "sleep""#;
         let error = wrapper.wait_for("may not signal it");
         assert_eq!(error.contains(&name), has_proc, "{error}");
