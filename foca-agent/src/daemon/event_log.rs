@@ -124,44 +124,10 @@ impl EventLog {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::util::captured_log::Log;
     use foca_runtime_tokio::View;
     use foca_runtime_tokio::limits::LOG_INTERVAL;
     use std::collections::BTreeMap;
-    use std::io;
-    use std::sync::{Arc, Mutex};
-    use tracing::Dispatch;
-    use tracing::subscriber::{NoSubscriber, set_default};
-
-    /// Collects log output as text.
-    #[derive(Clone, Default)]
-    struct Log(Arc<Mutex<Vec<u8>>>);
-
-    impl io::Write for Log {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().unwrap().write(bytes)
-        }
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
-    impl Log {
-        /// Captures this thread's log while the guard lives.
-        fn capture() -> (Self, impl Sized) {
-            // With a single subscriber, another test's thread could disable a callsite for all.
-            let second = Dispatch::new(NoSubscriber::default());
-            let log = Self::default();
-            let writer = log.clone();
-            let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
-            (log, (set_default(subscriber.finish()), second))
-        }
-
-        fn take(&self) -> Vec<String> {
-            let bytes = std::mem::take(&mut *self.0.lock().unwrap());
-            let text = String::from_utf8(bytes).expect("text");
-            text.lines().map(str::to_owned).collect()
-        }
-    }
 
     #[tokio::test(start_paused = true)]
     async fn flood_of_changes_is_rate_limited() {

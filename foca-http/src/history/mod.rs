@@ -55,6 +55,7 @@ pub(crate) struct Entry {
     pub(crate) time: f64,
     #[serde(flatten)]
     pub(crate) kind: EventKind,
+    #[serde(skip_serializing_if = "MemberSnapshot::is_absent")]
     pub(crate) member: MemberSnapshot,
 }
 
@@ -71,6 +72,8 @@ pub(crate) enum EventKind {
     Accused { times: u64 },
     /// The local process stalled.
     Stalled { seconds: u64 },
+    /// The recorder fell behind, and missed user events. The entry has no member.
+    Lost { missing: u64 },
     /// An event of [`EventSink`](state_events::EventSink), such as `up`.
     #[serde(untagged)]
     State { event: &'static str },
@@ -80,6 +83,7 @@ pub(crate) enum EventKind {
 ///
 /// All are packed into one string of key-value pairs, in which the address and the name form the
 /// first pair. That saves two allocations per history entry.
+#[derive(Default)]
 pub(crate) struct MemberSnapshot(Box<str>);
 
 impl MemberSnapshot {
@@ -87,6 +91,10 @@ impl MemberSnapshot {
         let mut text = String::new();
         push_pair(&mut text, addr, name);
         Self([&*text, &tags.0].concat().into())
+    }
+
+    fn is_absent(&self) -> bool {
+        self.0.is_empty()
     }
 
     fn addr_and_name(&self) -> (&str, &str) {
@@ -157,7 +165,8 @@ impl Entry {
         {
             return true;
         }
-        Filter::all_accept(filters, |key| self.member.tag(key))
+        // A gap may hide the events of any member.
+        self.member.is_absent() || Filter::all_accept(filters, |key| self.member.tag(key))
     }
 
     fn bytes(&self) -> usize {
@@ -166,6 +175,7 @@ impl Entry {
             EventKind::User(event) => size_of::<UserEventRecord>() + event.bytes(),
             EventKind::State { .. }
             | EventKind::Silent
+            | EventKind::Lost { .. }
             | EventKind::Accused { .. }
             | EventKind::Stalled { .. } => 0,
         };

@@ -1,5 +1,6 @@
 //! Event handlers.
 
+mod catch_up;
 mod events;
 mod serf;
 #[cfg(target_os = "linux")]
