@@ -1,8 +1,8 @@
-//! Files that keep the agent from starting.
+//! Files that keep the agent from starting or reloading.
 
 use std::fs;
 
-use crate::support::harness::{Process, command, directory, launcher};
+use crate::support::harness::{Process, TIMEOUT, command, directory, launcher, signal};
 
 const RUN: [&str; 3] = ["run", "127.0.0.1:0", "--control=none"];
 
@@ -27,6 +27,48 @@ fn input_that_does_not_arrive_is_named() {
         agent.wait_for_text(&format!("still waiting for {pipe:?}"));
         fs::write(pipe, contents).expect("a reader");
         agent.wait_for_text("listening on");
+    }
+}
+
+#[test]
+fn file_that_hangs_a_reload_is_named() {
+    let directory = directory("hung-reloads");
+    let secret = "correct horse battery staple";
+    let agents = [
+        (Some("--config"), "config", "name = 'db1'"),
+        (Some("--secret-file"), "secret", secret),
+        (Some("--tags"), "tags", "role=db"),
+        (None, "foca-secret", secret),
+    ]
+    .map(|(option, name, contents)| {
+        let file = directory.join(name);
+        fs::write(&file, contents).expect("a file");
+        let mut run = command(&RUN);
+        match option {
+            Some(option) => run.arg(option).arg(&file),
+            None => run.env("CREDENTIALS_DIRECTORY", &directory),
+        };
+        let agent = Process::spawn(&mut run);
+        agent.wait_for_text("listening on");
+
+        fs::remove_file(&file).expect("a file");
+        let made = launcher("mkfifo").arg(&file).status();
+        assert!(made.expect("a pipe").success());
+        signal(agent.id(), "HUP");
+        (agent, file, contents)
+    });
+
+    for (agent, pipe, contents) in agents {
+        agent.wait_for_text(&format!("still waiting for {pipe:?} after"));
+        let before = agent.log().len();
+        fs::write(pipe, contents).expect("a reader");
+        agent.wait_until(TIMEOUT, "the reload continues", || {
+            agent
+                .log()
+                .into_iter()
+                .skip(before)
+                .find(|line| line.contains("INFO SIGHUP"))
+        });
     }
 }
 
