@@ -217,6 +217,26 @@ fn keys_by_address(test: &str, digits: &str, addr: SocketAddr) -> String {
 }
 
 #[test]
+fn responses_to_its_own_probes_cause_no_warning() {
+    // The first member responds in plaintext, and the second with a key that the client lacks.
+    for (digits, mode, sends) in [
+        ("1", "--plaintext=send", "plaintext"),
+        ("21", "--name=b", ""),
+    ] {
+        let file = write_secret(&directory("member"), digits);
+        let options = ["--secret-file", &file, mode];
+        let agent = Agent::start(&directory("files"), "list", "127.0.0.1:0", &options);
+        let mut keys = command(&["keys", &agent.addr.to_string()]);
+        keys.env("FOCA_SECRET", secret("1"));
+        let output = run_to_completion(HANG_TIMEOUT, keys);
+        let [text, log] =
+            [output.stdout, output.stderr].map(|it| String::from_utf8(it).expect("UTF-8"));
+        assert!(text.contains(&format!(", sends {sends}")), "{text}");
+        assert!(!log.contains("WARN"), "{log}");
+    }
+}
+
+#[test]
 fn key_counts_as_rejected_after_24_attempts() {
     // A response to the very last attempt could be late on a busy machine.
     for (lost, expected) in [(16, "accepts"), (24, "no answer")] {
