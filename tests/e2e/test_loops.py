@@ -1,8 +1,10 @@
 """Tests of foca-core's socket examples against a real agent, as projects of their own.
 
-Each is built with only the dependencies that its header lists.
+Each is built with only the dependencies that its header lists. The tests mostly wait, so run them
+side by side: `tests/e2e/run -n 10 test_loops.py`.
 """
 
+import fcntl
 import os
 import shutil
 import signal
@@ -16,28 +18,60 @@ from support.environment import AGENT, ROOT, TARGET
 from support.processes import Process, Processes
 from support.waiting import TIMEOUT
 
+pytestmark = pytest.mark.usefixtures("network")
+
 PROJECTS = TARGET / "loops"
-ANY_PORT = "127.0.0.1:0"
+# Each test has a network of its own, so no other process can take these ports.
+SEED, MEMBER, PEER = "127.0.0.1:9000", "127.0.0.1:9001", "127.0.0.1:9002"
+JUNK = bytes(40)
 # The suspicion timeout of `lan` in a cluster of two.
 SUSPICION_SECONDS = 4
 
 
-@pytest.fixture(scope="module", params=["blocking_udp", "tokio_udp"])
-def example(request) -> Path:
+@pytest.fixture(scope="session", params=["blocking_udp", "tokio_udp"])
+def example(request, tmp_path_factory) -> Path:
     """Copies an example into a new project, and returns its executable."""
     name = request.param
-    source = ROOT / f"foca-core/examples/{name}.rs"
-    header = source.read_text().split("//! ```toml\n")[1].split("//! ```")[0]
+    source = (ROOT / f"foca-core/examples/{name}.rs").read_text()
+    header = source.split("//! ```toml\n")[1].split("//! ```")[0]
     dependencies = header.replace("//! ", "").replace("../foca/", f"{ROOT}/")
+    package = f'[workspace]\n[package]\nname = "{name}"\nedition = "2024"\n'
     project = PROJECTS / name
     (project / "src").mkdir(parents=True, exist_ok=True)
-    shutil.copy(source, project / "src/main.rs")
-    shutil.copy(ROOT / "Cargo.lock", project)
-    package = f'[workspace]\n[package]\nname = "{name}"\nedition = "2024"\n'
-    (project / "Cargo.toml").write_text(package + dependencies)
-    command = ["cargo", "build", "--quiet", "--config=profile.dev.debug=false"]
-    subprocess.check_call([*command, "--target-dir", PROJECTS], cwd=project)
-    return PROJECTS / "debug" / name
+
+    # Parallel workers share the project. Each runs a copy, which no later build can replace.
+    with open(PROJECTS / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        write_if_changed(project / "src/main.rs", source)
+        write_if_changed(project / "Cargo.toml", package + dependencies)
+        shutil.copy(ROOT / "Cargo.lock", project)
+        command = ["cargo", "build", "--quiet", "--config=profile.dev.debug=false"]
+        subprocess.check_call([*command, "--target-dir", PROJECTS], cwd=project)
+        return Path(shutil.copy(PROJECTS / "debug" / name, tmp_path_factory.mktemp(name)))
+
+
+def write_if_changed(path: Path, text: str) -> None:
+    """Keeps the time of an unchanged file, so that Cargo does not build it again."""
+    if not path.exists() or path.read_text() != text:
+        path.write_text(text)
+
+
+def endpoint(addr: str) -> tuple[str, int]:
+    host, port = addr.split(":")
+    return host, int(port)
+
+
+def bind(addr: str) -> socket.socket:
+    bound = socket.socket(type=socket.SOCK_DGRAM)
+    bound.bind(endpoint(addr))
+    bound.settimeout(TIMEOUT)
+    return bound
+
+
+def stop(process: Process) -> None:
+    """Pauses a process, and waits for that, because signals arrive asynchronously."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitpid(process.pid, os.WUNTRACED)
 
 
 def leave(member: Process, number: signal.Signals = signal.SIGINT) -> None:
@@ -45,68 +79,64 @@ def leave(member: Process, number: signal.Signals = signal.SIGINT) -> None:
     assert member.wait(TIMEOUT) == 0
 
 
-def start_agent(processes: Processes, addr: str, *options: str) -> tuple[Process, str]:
+def start_agent(processes: Processes, addr: str, *options: str) -> Process:
     agent = processes.start(AGENT, "run", addr, "--control", "none", *options)
-    return agent, agent.wait_for(r"listening on (\S+),")[1]
+    agent.wait_for(f"listening on {addr},")
+    return agent
 
 
-def start_without_seed(processes: Processes, example: Path) -> tuple[Process, str, str]:
-    """Starts an example that loses two join requests. Returns it, its address and the seed's."""
-    with socket.socket(type=socket.SOCK_DGRAM) as absent:
-        absent.bind(("127.0.0.1", 0))
-        absent.settimeout(TIMEOUT)
-        seed = "{}:{}".format(*absent.getsockname())
-        member = processes.start(example, ANY_PORT, seed)
+def start_without_seed(processes: Processes, example: Path) -> Process:
+    """Starts an example that loses two join requests."""
+    with bind(SEED) as absent:
+        member = processes.start(example, MEMBER, SEED)
         absent.recv(1_500)
-        return member, "{}:{}".format(*absent.recvfrom(1_500)[1]), seed
+        absent.recv(1_500)
+        return member
 
 
-def joins_and_leaves(member: Process, agent: Process, agent_addr: str) -> str:
-    """Returns the address of the member."""
-    member.wait_for(rf"MemberUp\(NodeId {{ addr: {agent_addr},")
-    addr = agent.wait_for(r"member up ([\d.]+:\d+)")[1]
+def joins_and_leaves(member: Process, agent: Process) -> None:
+    member.wait_for(rf"MemberUp\(NodeId {{ addr: {SEED},")
+    agent.wait_for(f"member up {MEMBER}")
     leave(member)
-    agent.wait_for(f"member left {addr}")
+    agent.wait_for(f"member left {MEMBER}")
     assert "rejected" not in agent.output()
-    return addr
 
 
 def test_agent_starts_first(processes: Processes, example: Path) -> None:
-    agent, seed = start_agent(processes, ANY_PORT)
-    addr = joins_and_leaves(processes.start(example, ANY_PORT, seed), agent, seed)
+    agent = start_agent(processes, SEED)
+    joins_and_leaves(processes.start(example, MEMBER, SEED), agent)
     # It returns, with a seed list that includes itself.
-    processes.start(example, addr, addr, seed)
-    agent.wait_for(f"(?s)member left {addr}.*member up {addr}")
+    processes.start(example, MEMBER, MEMBER, SEED)
+    agent.wait_for(f"(?s)member left {MEMBER}.*member up {MEMBER}")
 
 
 def test_agent_starts_later(processes: Processes, example: Path) -> None:
-    member, _, seed = start_without_seed(processes, example)
-    joins_and_leaves(member, *start_agent(processes, seed))
+    member = start_without_seed(processes, example)
+    joins_and_leaves(member, start_agent(processes, SEED))
 
 
 def test_seed_starts_after_another_peer(processes: Processes, example: Path) -> None:
-    member, addr, seed = start_without_seed(processes, example)
-    peer, _ = start_agent(processes, ANY_PORT, "--announce", addr)
+    member = start_without_seed(processes, example)
+    peer = start_agent(processes, PEER, "--announce", MEMBER)
     member.wait_for("Joined")
-    start_agent(processes, seed)
-    peer.wait_for(f"member up {seed}")
+    start_agent(processes, SEED)
+    peer.wait_for(f"member up {SEED}")
 
 
 def test_leaves_while_alone(processes: Processes, example: Path) -> None:
-    member, _, _ = start_without_seed(processes, example)
+    member = start_without_seed(processes, example)
     # tokio has SIGTERM only on Unix, and its example is portable.
     leave(member, signal.SIGTERM if example.name == "blocking_udp" else signal.SIGINT)
 
 
 def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -> None:
-    suspect, addr = start_agent(processes, ANY_PORT, "--pause-tolerance", "60s")
-    member = processes.start(example, ANY_PORT, addr)
+    suspect = start_agent(processes, SEED, "--pause-tolerance", "60s")
+    member = processes.start(example, MEMBER, SEED)
     member.wait_for("MemberUp")
 
-    suspect.send_signal(signal.SIGSTOP)
+    stop(suspect)
     member.wait_for("MemberSuspect")
-    member.send_signal(signal.SIGSTOP)
-    time.sleep(0.1)  # Signals arrive asynchronously.
+    stop(member)
     suspect.send_signal(signal.SIGCONT)
     time.sleep(2 * SUSPICION_SECONDS)
 
@@ -114,51 +144,45 @@ def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -
     assert member.wait_for("Member(Down|Refuted)")[1] == "Refuted"
 
 
-def first_request(processes: Processes, *command: str | Path) -> tuple[Process, bytes, tuple, str]:
-    """Adds a seed to `command`. Returns the member, its join request, its address and the seed."""
-    with socket.socket(type=socket.SOCK_DGRAM) as absent:
-        absent.bind(("127.0.0.1", 0))
-        absent.settimeout(TIMEOUT)
-        seed = "{}:{}".format(*absent.getsockname())
-        return processes.start(*command, seed), *absent.recvfrom(1_500), seed
+def first_request(processes: Processes, seed: str, *command: str | Path) -> tuple[Process, bytes]:
+    """Adds an absent seed to `command`. Returns the member and its join request."""
+    with bind(seed) as absent:
+        return processes.start(*command, seed), absent.recv(1_500)
 
 
 @pytest.fixture
 def joiner(processes: Processes, example: Path):
-    """A socket, a join request in its name, and the free address that the request is for."""
-    member, request, addr, seed = first_request(processes, example, ANY_PORT)
-    member.kill()
-    member.wait()
-    with socket.socket(type=socket.SOCK_DGRAM) as sender:
-        sender.bind(addr)
-        sender.settimeout(TIMEOUT)
-        yield sender, request, seed
+    """A socket, and a join request in its name for `MEMBER`."""
+    peer, request = first_request(processes, MEMBER, example, PEER)
+    peer.kill()
+    peer.wait()
+    with bind(PEER) as sender:
+        yield sender, request
 
 
 def test_response_does_not_wait_for_later_datagrams(processes, example, joiner, tmp_path) -> None:
-    sender, request, seed = joiner
+    sender, request = joiner
     # The log is a full pipe, so the member blocks when it rejects a datagram.
     os.mkfifo(log := tmp_path / "log")
     with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe:
         while pipe.write(bytes(4_096)):
             pass
-        command = "sh", "-c", 'exec "$@" 2>"$0"', log, example, seed
-        member, _, addr, _ = first_request(processes, *command)
+        command = "sh", "-c", 'exec "$@" 2>"$0"', log, example, MEMBER
+        member, _ = first_request(processes, SEED, *command)
 
-        member.send_signal(signal.SIGSTOP)
-        os.waitpid(member.pid, os.WUNTRACED)
-        sender.sendto(request, addr)
-        sender.sendto(bytes(40), addr)
+        stop(member)
+        sender.sendto(request, endpoint(MEMBER))
+        sender.sendto(JUNK, endpoint(MEMBER))
         member.send_signal(signal.SIGCONT)
-        assert sender.recvfrom(1_500)[1] == addr
+        assert sender.recvfrom(1_500)[1] == endpoint(MEMBER)
 
 
 def test_junk_is_logged_ever_more_rarely(processes: Processes, example: Path, joiner) -> None:
-    sender, request, seed = joiner
-    member, _, addr, _ = first_request(processes, example, seed)
+    sender, request = joiner
+    member, _ = first_request(processes, SEED, example, MEMBER)
     for _ in range(100):
-        sender.sendto(bytes(40), addr)
+        sender.sendto(JUNK, endpoint(MEMBER))
     # The response shows that the member has read the junk.
-    sender.sendto(request, addr)
+    sender.sendto(request, endpoint(MEMBER))
     sender.recv(1_500)
     assert member.output().count("rejected") == 7
