@@ -1,7 +1,7 @@
 """Tests of foca-core's socket examples against a real agent, as projects of their own.
 
 Each is built with only the dependencies that its header lists. The tests mostly wait, so run them
-side by side: `tests/e2e/run -n 10 test_loops.py`.
+side by side: `tests/e2e/run -n 13 test_loops.py`.
 """
 
 import fcntl
@@ -10,13 +10,16 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from support.environment import AGENT, ROOT, TARGET
 from support.processes import Process, Processes
-from support.waiting import TIMEOUT
+from support.waiting import TIMEOUT, wait
 
 pytestmark = pytest.mark.usefixtures("network")
 
@@ -24,8 +27,19 @@ PROJECTS = TARGET / "loops"
 # Each test has a network of its own, so no other process can take these ports.
 SEED, MEMBER, PEER = "127.0.0.1:9000", "127.0.0.1:9001", "127.0.0.1:9002"
 JUNK = bytes(40)
-# The suspicion timeout of `lan` in a cluster of two.
-SUSPICION_SECONDS = 4
+
+# Twice the suspicion timeout of `lan` in a cluster of two.
+PAUSE_SECONDS = 8
+# From a peer's last response until it is declared down. The protocol needs about 7 s.
+DETECTION_SECONDS = 12
+# From Ctrl-C until the exit. The protocol needs about 1 s.
+EXIT_SECONDS = 4
+
+# Junk datagrams a second, or a pattern of `support/conditions.c`.
+Traffic = int | str
+TRAFFIC = [0, 30, 300, 3_000, "lockstep", "flood"]
+TABLE = [(traffic, pause) for pause in ("pause", "no-pause") for traffic in TRAFFIC]
+TABLE.append((0, "pause-after-read"))
 
 
 @pytest.fixture(scope="session", params=["blocking_udp", "tokio_udp"])
@@ -76,7 +90,7 @@ def stop(process: Process) -> None:
 
 def leave(member: Process, number: signal.Signals = signal.SIGINT) -> None:
     member.send_signal(number)
-    assert member.wait(TIMEOUT) == 0
+    assert member.wait(EXIT_SECONDS) == 0
 
 
 def start_agent(processes: Processes, addr: str, *options: str) -> Process:
@@ -129,21 +143,6 @@ def test_leaves_while_alone(processes: Processes, example: Path) -> None:
     leave(member, signal.SIGTERM if example.name == "blocking_udp" else signal.SIGINT)
 
 
-def test_refutation_during_a_pause_counts(processes: Processes, example: Path) -> None:
-    suspect = start_agent(processes, SEED, "--pause-tolerance", "60s")
-    member = processes.start(example, MEMBER, SEED)
-    member.wait_for("MemberUp")
-
-    stop(suspect)
-    member.wait_for("MemberSuspect")
-    stop(member)
-    suspect.send_signal(signal.SIGCONT)
-    time.sleep(2 * SUSPICION_SECONDS)
-
-    member.send_signal(signal.SIGCONT)
-    assert member.wait_for("Member(Down|Refuted)")[1] == "Refuted"
-
-
 def first_request(processes: Processes, seed: str, *command: str | Path) -> tuple[Process, bytes]:
     """Adds an absent seed to `command`. Returns the member and its join request."""
     with bind(seed) as absent:
@@ -186,3 +185,112 @@ def test_junk_is_logged_ever_more_rarely(processes: Processes, example: Path, jo
     sender.sendto(request, endpoint(MEMBER))
     sender.recv(1_500)
     assert member.output().count("rejected") == 7
+
+
+def send_junk(count: int) -> None:
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        for _ in range(count):
+            sender.sendto(JUNK, endpoint(MEMBER))
+
+
+@contextmanager
+def trickle(traffic: Traffic) -> Iterator[None]:
+    """Sends junk to the member at an even pace, if `traffic` is a rate."""
+    if isinstance(traffic, str) or traffic == 0:
+        yield
+        return
+
+    is_done = threading.Event()
+
+    def send() -> None:
+        due = time.monotonic()
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            while not is_done.wait(due - time.monotonic()):
+                sender.sendto(JUNK, endpoint(MEMBER))
+                # Catching up after a delay would turn the trickle into a burst.
+                due = max(due + 1 / traffic, time.monotonic())
+
+    thread = threading.Thread(target=send)
+    thread.start()
+    try:
+        yield
+    finally:
+        is_done.set()
+        thread.join()
+
+
+def start_under_conditions(processes: Processes, example: Path, traffic: Traffic) -> Process:
+    source = Path(__file__).parent / "support/conditions.c"
+    subprocess.check_call(["cc", "-shared", "-fPIC", "-o", "conditions.so", source])
+    variables = "LD_PRELOAD=./conditions.so", f"TRAFFIC={traffic}"
+    return processes.start("env", *variables, example, MEMBER, SEED)
+
+
+def expect_event(member: Process, event: str, seconds: float) -> None:
+    wait(f"the member reports {event}", lambda: event in member.output(), seconds)
+
+
+def pause_before_refutation(member: Process, agent: Process, traffic: Traffic, pause: str) -> None:
+    """Pauses the member past a suspect's deadline, while the refutation waits in its socket."""
+    with trickle(traffic):
+        stop(agent)
+        expect_event(member, "MemberSuspect", DETECTION_SECONDS)
+
+    if pause == "pause-after-read":
+        Path("pause").touch()
+        wait("the member stops", lambda: os.waitpid(member.pid, os.WUNTRACED | os.WNOHANG)[0])
+    else:
+        stop(member)
+
+    # Junk surrounds the refutation, but fills the socket only after it has arrived.
+    send_junk(100 if traffic else 0)
+    agent.send_signal(signal.SIGCONT)
+    time.sleep(PAUSE_SECONDS)
+    send_junk(1_000 if traffic else 0)
+
+    member.send_signal(signal.SIGCONT)
+    assert member.wait_for("Member(Down|Refuted)")[1] == "Refuted"
+
+
+def pause_with_full_socket(member: Process) -> None:
+    """Pauses the member while its peer is healthy, because a flood would drop any refutation."""
+    stop(member)
+    send_junk(1_000)
+    time.sleep(PAUSE_SECONDS)
+    member.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.needs("cc")
+@pytest.mark.parametrize(("traffic", "pause"), TABLE)
+def test_traffic(processes: Processes, example: Path, traffic: Traffic, pause: str) -> None:
+    """Checks one row of the table: with this traffic and pause, the loop keeps four promises."""
+    # The agent tolerates just the pause, so it still declares a member down that stays silent.
+    options = [] if pause == "no-pause" else [f"--pause-tolerance={PAUSE_SECONDS}s"]
+    agent = start_agent(processes, SEED, *options)
+    member = start_under_conditions(processes, example, traffic)
+    member.wait_for("MemberUp")
+    agent.wait_for(f"member up {MEMBER}")
+
+    if pause != "no-pause" and traffic == "flood":
+        pause_with_full_socket(member)
+    elif pause != "no-pause":
+        pause_before_refutation(member, agent, traffic, pause)
+
+    with trickle(traffic):
+        # Neither declares the other down, although each has the time to detect a failure.
+        time.sleep(DETECTION_SECONDS)
+        assert "member down" not in agent.output()
+        assert "MemberDown" not in member.output()
+        # The junk did arrive.
+        assert ("rejected" in member.output()) == bool(traffic)
+
+        # A silent peer is detected.
+        stop(agent)
+        expect_event(member, "MemberDown", DETECTION_SECONDS)
+
+        # Ctrl-C is obeyed. A member without a peer would leave without running its timers.
+        peer = start_agent(processes, PEER, "--announce", MEMBER)
+        peer.wait_for(f"member up {MEMBER}")
+        member.wait_for(rf"MemberUp\(NodeId {{ addr: {PEER},")
+        leave(member)
+        peer.wait_for(f"member left {MEMBER}")
