@@ -1,0 +1,82 @@
+"""The package's logger beside the application's logging setup."""
+
+import sys
+from collections.abc import Callable
+
+import pytest
+from conftest import Program
+
+# The prelude of `conftest` is left out, because it creates the logger.
+PROGRAM = """
+import io, logging.config, sys
+from foca_cluster import UnansweredError, blocking
+
+def dict_config(**more):
+    handlers = {"out": {"class": "logging.StreamHandler", "stream": sys.stdout}}
+    root = {"handlers": ["out"]}
+    logging.config.dictConfig({"version": 1, "handlers": handlers, "root": root, **more})
+
+def file_config():
+    logging.config.fileConfig(io.StringIO('''
+        [loggers]
+        keys = root
+        [handlers]
+        keys = out
+        [formatters]
+        keys =
+        [logger_root]
+        handlers = out
+        [handler_out]
+        class = StreamHandler
+        args = (sys.stdout,)
+    '''))
+
+def fail_a_query():
+    with blocking.join("127.0.0.1:0") as node:
+        node.serve(lambda query: 1 / 0)
+        try:
+            node.query(node.addr, "load", timeout=60)
+        except UnansweredError:
+            pass
+"""
+
+# It ends once the threads of the job and of the native log have each logged a line.
+JOB_AND_WARNING = """
+import queue
+lines = queue.SimpleQueue()
+handler = logging.Handler()
+handler.emit = lambda record: lines.put(record.getMessage())
+logging.getLogger().addHandler(handler)
+
+with blocking.join("127.0.0.1:0", profile="local", name="web1") as node:
+    node.set_tag("name", "web2")
+    node.election().every(1, lambda tick: 1 / 0, timeout=1)
+    text = ""
+    while "failed for tick" not in text or "web1" not in text:
+        text += lines.get(timeout=20)
+"""
+
+
+def test_failed_job_and_warning_are_logged_after_dict_config(run: Callable[..., Program]) -> None:
+    program = run(sys.executable, "-c", PROGRAM + "dict_config()" + JOB_AND_WARNING)
+    assert program.wait(timeout=60) == 0
+
+
+@pytest.mark.parametrize(
+    ("setup", "count"),
+    [
+        ("dict_config()", 1),
+        ("file_config()", 1),
+        # The application's own settings rule.
+        ("dict_config(loggers={'foca_cluster': {'level': 'CRITICAL'}})", 0),
+        ("dict_config(loggers={'foca_cluster': {'handlers': ['out']}})", 2),
+        ("dict_config(); logging.getLogger('foca_cluster').disabled = True", 0),
+        # The README's limit, and its remedy.
+        ("fail_a_query(); dict_config()", 0),
+        ("fail_a_query(); dict_config(disable_existing_loggers=False)", 1),
+    ],
+)
+def test_setup_decides_what_is_logged(run: Callable[..., Program], setup: str, count: int) -> None:
+    program = run(sys.executable, "-c", f"{PROGRAM}{setup}; fail_a_query()")
+    out, _ = program.communicate(timeout=60)
+    assert (program.returncode, out.count("query 'load' from")) == (0, count)
