@@ -1,4 +1,4 @@
-"""What a forked child closes, and what it leaves alone."""
+"""What a forked child or a failed join closes, and what it leaves alone."""
 
 import os
 import subprocess
@@ -10,8 +10,28 @@ import pytest
 from conftest import PRELUDE, Program
 from loopback import OWN_HOST
 
+# uWSGI forks without Python's hooks. This skips only those of the package, because the C function
+# `fork` can hang the child whenever another thread is waiting for the GIL.
+OPTIONAL_HOOKS = """
+import asyncio, os, random
+
+def register_at_fork(register=os.register_at_fork, **hooks):
+    for when, hook in hooks.items():
+        register(**{when: lambda hook=hook: has_hooks and hook()})
+
+def fork_without_hooks():
+    global has_hooks
+    has_hooks = False
+    child = os.fork()
+    has_hooks = True
+    return child
+
+has_hooks = True
+os.register_at_fork = register_at_fork
+"""
+
 HELPERS = """
-import ctypes, socket, threading
+import socket, threading
 from contextlib import suppress
 
 host, directory, *seeds = sys.argv[1:]
@@ -119,7 +139,7 @@ fork(open_link() + serve((host, port)))
 FORKED_TWICE = """
 node = start()
 link_lock_file(node)
-if ctypes.PyDLL(None).fork():
+if fork_without_hooks():
     os.wait()
 else:
     os.closerange(3, 1024)
@@ -169,6 +189,13 @@ fork(serve(("::1", 7000), family=socket.AF_INET6))
 """
 
 
+@pytest.fixture
+def python(run: Callable[..., Program]) -> Callable[..., Program]:
+    """Start a Python program that can also ``fork_without_hooks()``."""
+    prelude = OPTIONAL_HOOKS + PRELUDE
+    return lambda code, *args: run(sys.executable, "-Wignore", "-c", prelude + code, *args)
+
+
 def assert_no_file_is_lost(program: Program) -> None:
     out, errors = program.communicate(timeout=60)
     assert (program.returncode, set(out.splitlines())) == (0, {"lost 0"}), errors
@@ -212,3 +239,90 @@ def test_child_keeps_a_connection_in_the_other_ip_family(
         pytest.skip("needs user namespaces, IPv6, `unshare` and `ip`")
     code = PRELUDE + HELPERS + OTHER_FAMILY
     assert_no_file_is_lost(run(*isolated, sys.executable, "-c", code, "127.0.0.1", str(tmp_path)))
+
+
+IN_CHILD = """
+def in_child(function):
+    if child := fork_without_hooks():
+        sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    function()
+"""
+
+JOINS = """
+def work():
+    with join(seeds=[node.addr]) as own:
+        print(len(own.wait_for_members(2, timeout=20)))
+
+node = join()
+in_child(work)
+"""
+
+# The job's timeout is far longer than the test waits.
+PARENT_HAS_A_JOB = """
+node = join()
+node.election().every(3600, abs, timeout=600)
+while "job_ticks_skipped" not in node.stats():
+    time.sleep(0.01)
+in_child(node.leave)
+"""
+
+# The daemon's files get the numbers of all descriptors that it has closed.
+DAEMON = """
+def work():
+    os.closerange(3, 1024)
+    files = [os.open(os.devnull, os.O_RDONLY) for _ in range(30)]
+    with join() as own:
+        own.ready()
+        print(all(os.path.samestat(os.fstat(file), os.stat(os.devnull)) for file in files))
+
+with join() as node:
+    node.ready()
+in_child(work)
+"""
+
+
+@pytest.mark.parametrize(
+    ("case", "expected"),
+    [
+        pytest.param(JOINS, "2\n", id="joins"),
+        pytest.param(PARENT_HAS_A_JOB, "", id="waits for no job of its parent"),
+        pytest.param(DAEMON, "True\n", id="keeps reopened files"),
+    ],
+)
+def test_child_without_hooks(python: Callable[..., Program], case: str, expected: str) -> None:
+    program = python(IN_CHILD + case)
+    out, errors = program.communicate(timeout=30)
+    assert (program.returncode, out) == (0, expected), errors
+
+
+# Python runs the handler of a signal that arrived during a native call when that call returns.
+SIGNAL_DURING_START = """
+def interrupt(frame, event, arg):
+    if event == "return" and frame.f_code.co_name == "start":
+        raise KeyboardInterrupt
+
+sys.setprofile(interrupt)
+with suppress(KeyboardInterrupt):
+    start()
+    sys.exit("not interrupted")
+wait_until(lambda: not os.listdir(folder))
+"""
+
+SIGNAL_AFTER_START = """
+def interrupt(thread):
+    raise KeyboardInterrupt
+
+threading.Thread.start = interrupt
+try:
+    start()
+except KeyboardInterrupt:
+    sys.exit(len(os.listdir(folder)))
+sys.exit("not interrupted")
+"""
+
+
+@pytest.mark.parametrize("case", [SIGNAL_DURING_START, SIGNAL_AFTER_START], ids=["during", "after"])
+def test_interrupted_join_leaves_no_member(
+    python: Callable[..., Program], tmp_path: Path, case: str
+) -> None:
+    assert python(HELPERS + case, OWN_HOST, str(tmp_path)).wait(timeout=20) == 0
