@@ -9,6 +9,7 @@ from pathlib import Path
 import foca_cluster
 import pytest
 from foca_cluster import Change, Node, blocking
+from loopback import OWN_ADDR
 
 ANY = "127.0.0.1:0"
 
@@ -149,7 +150,7 @@ def test_busy_interpreter_still_acks_probes() -> None:
 def test_leaving_ends_iterator_and_frees_port() -> None:
     async def main() -> None:
         for _ in range(20):
-            node = join()
+            node = join(addr=OWN_ADDR)
             addr = node.addr
             changes = node.watch()
             assert (await anext(changes)).kind == "up"

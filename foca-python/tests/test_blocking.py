@@ -12,6 +12,7 @@ from contextlib import ExitStack
 import pytest
 from conftest import Program, history, started
 from foca_cluster import EndedError, Member, blocking
+from loopback import OWN_ADDR
 
 ANY = "127.0.0.1:0"
 
@@ -158,7 +159,7 @@ def test_join_without_a_thread_releases_the_port(monkeypatch: pytest.MonkeyPatch
         msg = "can't start new thread"
         raise RuntimeError(msg)
 
-    with blocking.join("127.0.0.1:0", profile="local") as node:
+    with blocking.join(OWN_ADDR, profile="local") as node:
         addr = node.addr
     with monkeypatch.context() as patch:
         patch.setattr(threading.Thread, "start", fail)

@@ -8,6 +8,7 @@ from collections.abc import Callable
 import pytest
 from conftest import Program
 from foca_cluster import blocking
+from loopback import OWN_HOST
 
 ANY = "127.0.0.1:0"
 
@@ -43,8 +44,8 @@ def test_failed_flush_is_reported(
 
 def test_unreachable_seeds_outlast_the_join_timeout() -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as silent:
-        silent.bind(("127.0.0.1", 0))
-        seed = f"127.0.0.1:{silent.getsockname()[1]}"
+        silent.bind((OWN_HOST, 0))
+        seed = f"{OWN_HOST}:{silent.getsockname()[1]}"
         node = blocking.join(ANY, seeds=[seed], profile="local", join_timeout=0.1)
         node.ready(timeout=20)
         assert node.unreachable_seeds == [seed]
