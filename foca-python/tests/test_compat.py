@@ -3,13 +3,14 @@
 import asyncio
 import dataclasses
 import pickle
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import foca_cluster
 import pytest
 from foca_cluster import Member, blocking
-from mypy import api as mypy
 
 ZONE = {"zone": "a"}
 
@@ -81,5 +82,7 @@ for node in (join(NAME={}), blocking.join(NAME={})):
     node.set_NAME(NAME=Member("a:1", NAME={}).NAME)
 """
     both = program.replace("NAME", "tags") + program.replace("NAME", "meta")
-    report, _, status = mypy.run(["--strict", "--cache-dir", str(tmp_path), "-c", both])
-    assert status == 0, report
+    # In this process, mypy would change the garbage collector's thresholds for all later tests.
+    command = [sys.executable, "-m", "mypy", "--strict", "--cache-dir", str(tmp_path), "-c", both]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
