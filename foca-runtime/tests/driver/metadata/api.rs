@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use foca_runtime::error::{ConfigError, EventError, MetaError, StartError};
-use foca_runtime::metadata::MetaSettings;
+use foca_runtime::metadata::{MetaSettings, UserEvents};
 use foca_runtime::protocol::MigrationStep;
 use foca_runtime::{Change, Config, NodeConfig, NodeId, PostcardCodec, State, View, start};
 use serde::{Deserialize, Serialize};
@@ -218,6 +218,57 @@ fn events_expire_during_a_host_suspend() {
         let received = std::iter::from_fn(|| now_or_never(events.next()).flatten());
         assert_eq!(received.count(), expected, "{slept:?}");
     }
+}
+
+#[test]
+fn subscribers_get_a_full_catch_up_or_learn_how_much_they_lost() {
+    for (is_paused, wait) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
+        let net = Net::new();
+        let mut settings = MetaSettings::default();
+        settings.events_wait = wait * SECOND;
+        let [mut sender, mut witness, mut absent] = [0, 1, 2].map(|n| {
+            let settings = settings.clone();
+            net.member_with(n, |config| {
+                config
+                    .config(Config::lan())
+                    .seeds([Net::addr(0)])
+                    .meta_settings(settings)
+            })
+        });
+        let [mut prompt, mut busy] = [(); 2].map(|()| absent.handle.user_events::<u16>());
+        net.run(&mut [&mut sender, &mut witness, &mut absent], 10 * SECOND);
+
+        if !is_paused {
+            net.cut(&[0, 1], &[2]);
+        }
+        let running = if is_paused { 2 } else { 3 };
+        for number in 0..512_u16 {
+            sender.handle.send_event(&number).expect("queue has room");
+            net.run(
+                &mut [&mut sender, &mut witness, &mut absent][..running],
+                SECOND / 20,
+            );
+        }
+        net.heal();
+        net.run(&mut [&mut sender, &mut witness, &mut absent], 60 * SECOND);
+        let mut received = drain(&mut prompt);
+
+        for number in 512..517_u16 {
+            sender.handle.send_event(&number).expect("queue has room");
+            net.run(&mut [&mut sender, &mut witness, &mut absent], 2 * SECOND);
+        }
+        received.extend(drain(&mut prompt));
+        assert_eq!((&*drain(&mut busy), busy.missed()), (&received[5..], 5));
+        // Only `events_wait` promises an order.
+        if wait == 0 {
+            received.sort_unstable();
+        }
+        assert_eq!(received, Vec::from_iter(0..517), "paused: {is_paused}");
+    }
+}
+
+fn drain(events: &mut UserEvents<NodeId, u16>) -> Vec<u16> {
+    std::iter::from_fn(|| Some(now_or_never(events.next())??.value)).collect()
 }
 
 #[test]
