@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
+use foca_runtime_tokio::error::{MetaError, StartError};
 use foca_runtime_tokio::io::BoundSockets;
 use foca_runtime_tokio::{
     Handle, NodeConfig, NodeId, PostcardCodec, TokioSockets, Transports, register, spawn,
@@ -22,8 +23,7 @@ impl Member {
         config: NodeConfig<NodeId, PostcardCodec>,
         socket: TokioSockets,
     ) -> Result<Self, Failure> {
-        let (handle, driver) =
-            spawn(socket, config).map_err(|error| Failure::Running(error.to_string()))?;
+        let (handle, driver) = spawn(socket, config).map_err(start_failure)?;
         Ok(Self { handle, driver })
     }
 
@@ -41,6 +41,19 @@ impl Member {
         self.driver.abort();
         // Wait for the task, so that the socket is closed.
         let _ = self.driver.await;
+    }
+}
+
+/// Converts the error of a node that cannot start.
+pub(crate) fn start_failure(error: impl Into<io::Error>) -> Failure {
+    let error: io::Error = error.into();
+    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(StartError::Meta(MetaError::TooLong)) => Failure::Tags(
+            "the tags exceed the total limit of 64 KiB, together with the name and any tags that \
+             `foca-agent tags` has saved in the state file"
+                .to_owned(),
+        ),
+        _ => Failure::Running(error.to_string()),
     }
 }
 

@@ -113,3 +113,35 @@ fn invalid_tags_prevent_startup() {
         assert!(error.contains(problem), "{options:?}: {error}");
     }
 }
+
+#[test]
+fn configured_tags_may_use_the_whole_limit() {
+    let directory = directory("tag-limit");
+    // Counting the longest length prefixes, these would take 100 kB.
+    let small: String = (0..9_000).map(|n| format!("{n:04}=v\n")).collect();
+    fs::write(directory.join("small"), small).expect("a file");
+    let state = serde_json::json!({"tags": {"saved": "x".repeat(40_000)}});
+    fs::write(directory.join("state"), state.to_string()).expect("a file");
+    let tag = |bytes| format!("--tag=k={}", "x".repeat(bytes));
+    let run = |options: &[&str]| {
+        let mut run = command(&["run", "127.0.0.1:0", "--name=a"]);
+        run.args(options).current_dir(&directory);
+        run
+    };
+
+    for option in ["--tags=small", &tag(65_516)] {
+        Agent::spawn(run(&[option]), directory.join("list"));
+    }
+    let too_large: [&[&str]; 4] = [
+        &[&tag(65_517)],
+        &[&tag(65_517), "--check"],
+        &[&tag(65_540)],
+        &[&tag(40_000), "--state=state"],
+    ];
+    for options in too_large {
+        let output = run_to_completion(TIMEOUT, run(options));
+        let error = String::from_utf8(output.stderr).expect("UTF-8");
+        assert_eq!(output.status.code(), Some(9), "{error}");
+        assert!(error.contains("the tags exceed"), "{error}");
+    }
+}
