@@ -249,6 +249,11 @@ fn subscribers_get_a_full_catch_up_or_learn_how_much_they_lost() {
                 SECOND / 20,
             );
         }
+        // Events that are still being gossiped would overtake the catch-up.
+        net.run(
+            &mut [&mut sender, &mut witness, &mut absent][..running],
+            10 * SECOND,
+        );
         net.heal();
         net.run(&mut [&mut sender, &mut witness, &mut absent], 60 * SECOND);
         let mut received = drain(&mut prompt);
@@ -259,7 +264,7 @@ fn subscribers_get_a_full_catch_up_or_learn_how_much_they_lost() {
         }
         received.extend(drain(&mut prompt));
         assert_eq!((&*drain(&mut busy), busy.missed()), (&received[5..], 5));
-        // Only `events_wait` promises an order.
+        // Only `events_wait` sorts a catch-up.
         if wait == 0 {
             received.sort_unstable();
         }
