@@ -19,8 +19,10 @@ def close_files_of(nodes: list[_native.Node]) -> None:
 
     for file, file_id in files.items():
         is_opened = any(node.has_opened(file, file_id) for node in nodes)
-        if is_opened or any(_has_accepted(node, file) for node in listening):
-            os.close(file)
+        # One failure must not leave the other files open.
+        with suppress(OSError):
+            if is_opened or any(_has_accepted(node, file) for node in listening):
+                os.close(file)
 
 
 def _open_files() -> dict[int, tuple[int, int]]:
