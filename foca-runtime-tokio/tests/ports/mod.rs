@@ -19,8 +19,10 @@ const PORTS: Range<u16> = 20_000..26_000;
 /// so it could hold a port that was just probed.
 pub(crate) static FREE: LazyLock<Vec<u16>> = LazyLock::new(|| {
     let is_free = |port: &u16| {
+        // Leave a port alone that another test process has claimed, and may be about to bind.
+        let claim = UdpSocket::bind((Ipv4Addr::LOCALHOST, port + 1));
         let addr = (Ipv4Addr::LOCALHOST, *port);
-        UdpSocket::bind(addr).is_ok() && TcpListener::bind(addr).is_ok()
+        claim.is_ok() && UdpSocket::bind(addr).is_ok() && TcpListener::bind(addr).is_ok()
     };
     PORTS.step_by(2).filter(is_free).collect()
 });

@@ -32,6 +32,8 @@ fn fatal_errors_are_json() {
             9,
             "missing",
         ),
+        // The process between a wrapper and its command, here without a wrapper to report to.
+        ("_subreaper-json ./missing", 1, "cannot track the service"),
     ] {
         let mut agent = command(&line.split(' ').collect::<Vec<_>>());
         // The log's filter must not hide why the agent exits.

@@ -3,14 +3,12 @@
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use serde_json::Value;
 
 use super::{Manifest, NAMESPACE};
-use crate::support::harness::{
-    KillOnDrop, Lines, TIMEOUT, launcher, run_to_completion, wait_until,
-};
+use crate::support::harness::{Process, TIMEOUT, launcher, run_to_completion, wait_while_running};
 use crate::support::namespace::{is_isolated, run};
 use crate::support::probe::has_tool;
 use crate::support::yaml::{has_pyyaml, list, text};
@@ -110,15 +108,9 @@ impl<'a> Pod<'a> {
         command
     }
 
-    fn start(&self) -> Container {
-        let child = self
-            .command()
-            .args(self.manifest.command_line(&self.name, &self.ip.to_string()))
-            .stderr(Stdio::piped())
-            .spawn();
-        let mut process = KillOnDrop(child.expect("the container starts"));
-        let log = Lines::new(process.0.stderr.take().expect("piped"));
-        Container { process, log }
+    fn start(&self) -> Process {
+        let line = self.manifest.command_line(&self.name, &self.ip.to_string());
+        Process::spawn(self.command().args(line))
     }
 
     /// Runs a shell command like `kubectl exec`.
@@ -139,12 +131,6 @@ impl<'a> Pod<'a> {
         get(addr, &addr.to_string(), text(&request["path"]))
             .is_ok_and(|response| response.status == "200")
     }
-}
-
-struct Container {
-    process: KillOnDrop,
-    /// Printed if the test fails.
-    log: Lines,
 }
 
 /// Returns the number in `field` of the port `name` of a container or service.
@@ -220,14 +206,16 @@ fn deploy(network: &Network) {
             .success()
     );
 
-    let mut first = pods[0].start();
-    wait_until(TIMEOUT, "the first pod is live", || {
+    let first = pods[0].start();
+    first.wait_until(TIMEOUT, "the first pod is live", || {
         pods[0].passes("livenessProbe").then_some(())
     });
     assert!(!pods[0].passes("readinessProbe"), "it has no peer");
-    let _others: Vec<Container> = pods[1..].iter().map(Pod::start).collect();
+    let others: Vec<Process> = pods[1..].iter().map(Pod::start).collect();
+    let others = Vec::from_iter(&others);
     let wait_for_members = |pod: &Pod<'_>, count: usize| {
-        wait_until(
+        wait_while_running(
+            &others,
             TIMEOUT,
             &format!("{} lists {count} members", pod.name),
             || {
@@ -239,21 +227,22 @@ fn deploy(network: &Network) {
         );
     };
     for pod in &pods {
-        wait_until(TIMEOUT, "the pod is ready", || {
+        let all = [&others[..], &[&first]].concat();
+        wait_while_running(&all, TIMEOUT, "the pod is ready", || {
             pod.passes("readinessProbe").then_some(())
         });
         wait_for_members(pod, pods.len());
     }
     scrape(&manifest, &pods);
 
-    let pid = first.process.0.id();
+    let pid = first.id();
     run(&format!(
         "kill -TERM $(cat /proc/{pid}/task/{pid}/children)"
     ));
-    assert_eq!(first.process.wait().code(), Some(0));
+    assert_eq!(first.wait().code(), Some(0));
     // A member that crashed would stay listed.
     wait_for_members(&pods[1], pods.len() - 1);
-    let log = first.log.into_text();
+    let (_, log) = first.finish(TIMEOUT);
     assert!(!log.contains("can read the secret"), "{log}");
 }
 
