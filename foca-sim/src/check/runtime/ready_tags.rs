@@ -75,7 +75,8 @@ mod tests {
     fn time_to_violation(joiners: u16) -> Duration {
         let plan = plan(0, 3, &Selection::default());
         let mut cluster = Cluster::new(&plan, World::draw(&plan, false));
-        cluster.start(0);
+        // Without seeds, the processes never meet.
+        cluster.start_with(0, Vec::new(), false);
         cluster.network.run_for(JOIN_TIMEOUT);
         cluster.processes.get_mut(&0).expect("it runs").bulk = "x".repeat(50_000);
         (1..=joiners).for_each(|host| cluster.start_with(host, Vec::new(), false));
