@@ -8,6 +8,7 @@
     benches/stack.py --only crash,failover,silent,idle --programs ours \\
         --agent-flags='--profile fast'
     benches/stack.py --only loss --loss 40 --runs 3
+    benches/stack.py --only detection-under-loss --loss 40 --runs 9
 
 It needs Linux and nft, and moves itself into a new network namespace. Samples go to stderr.
 """
@@ -321,12 +322,15 @@ def pause(args: Args) -> Samples:
         yield f"{program}: declared down, of {count} that pause for {args.pause:g} s", down
 
 
+def packet_loss(args: Args) -> contextlib.AbstractContextManager[None]:
+    return dropping(f"meta l4proto {{ udp, tcp }} numgen random mod 100 < {args.loss}")
+
+
 def loss(args: Args) -> Samples:
-    packets = f"meta l4proto {{ udp, tcp }} numgen random mod 100 < {args.loss}"
     for program, flags in programs(args):
         for _ in range(args.runs):
             # A new cluster, so that no run starts with timeouts that an earlier one has raised.
-            with cluster(args, program, flags) as agents, dropping(packets):
+            with cluster(args, program, flags) as agents, packet_loss(args):
                 offsets, before = log_offsets(agents), loopback_traffic().bytes
                 time.sleep(args.loss_seconds)
                 sent = loopback_traffic().bytes - before
@@ -334,6 +338,37 @@ def loss(args: Args) -> Samples:
             label = f"{program}: {args.loss} % loss for {args.loss_seconds:g} s"
             yield f"{label}, members declared down", len(down)
             yield f"{label}, bytes/s sent per member", sent / args.loss_seconds / args.agents
+
+
+def detection_under_loss(args: Args) -> Samples:
+    def trial(running: Cluster, is_silent: bool) -> float:
+        time.sleep(args.settle * random.uniform(0.7, 1))
+        # Victims stay away, because a join under loss would disturb the next trial.
+        victim = running.pop(random.randrange(len(SEEDS), len(running)))
+        port = f"meta l4proto {{ udp, tcp }} th dport {victim.port}"
+        with dropping(port) if is_silent else contextlib.nullcontext():
+            start = time.time()
+            victim.kill()
+            return time_until_all(
+                args, running, start, lambda peer: down_since(peer, victim, start)
+            )
+
+    for program, flags in programs(args):
+        for label, is_silent in [("a silent host", True), ("`kill -9`", False)]:
+            with cluster(args, program, flags) as agents, packet_loss(args):
+                # Members need about a minute to adapt their timeouts to the loss.
+                time.sleep(args.loss_warm_up)
+                running = list(agents)
+                for _ in range(args.runs):
+                    seconds = trial(running, is_silent)
+                    yield f"{program}: at {args.loss} % loss, {label} is known to all, s", seconds
+
+
+def down_since(agent: Agent, peer: Agent, start: float) -> float | None:
+    """Return since when the agent lists the peer as down, but no earlier than `start`."""
+    # Under loss, a false Down can precede the fault, and is then not logged again.
+    events = [it for it in agent.events(0) if it.port == peer.port]
+    return max(start, events[-1].time) if events[-1].state == "down" else None
 
 
 def silent(args: Args) -> Samples:
@@ -420,10 +455,19 @@ def failover(args: Args) -> Samples:
 DEFAULT_SCENARIOS = [cold_start, join, memory, cpu, files, ring, query, restart, tags, crash, pause]
 SCENARIOS = {
     scenario.__name__.replace("_", "-"): scenario
-    for scenario in [*DEFAULT_SCENARIOS, failover, silent, idle, loss]
+    for scenario in [*DEFAULT_SCENARIOS, failover, silent, idle, loss, detection_under_loss]
 }
 # The scenarios that run each of `--programs`. The others need `stack-node`.
-COMPARISONS = {"restart", "tags", "crash", "pause", "silent", "idle", "loss"}
+COMPARISONS = {
+    "restart",
+    "tags",
+    "crash",
+    "pause",
+    "silent",
+    "idle",
+    "loss",
+    "detection-under-loss",
+}
 
 
 def some_of(choices: Collection[str]) -> Callable[[str], list[str]]:
@@ -455,8 +499,9 @@ def parse_args() -> Args:
     add("--seconds", float, 15, "duration of one CPU sample")
     add("--settle", float, 3, "seconds before a measurement")
     add("--pause", float, 4, "seconds for which agents are paused")
-    add("--loss", int, 25, "percentage of packets that `loss` drops")
+    add("--loss", int, 25, "percentage of packets that the scenarios with loss drop")
     add("--loss-seconds", float, 120, "duration of one sample of `loss`")
+    add("--loss-warm-up", float, 90, "seconds of loss before `detection-under-loss` starts")
     add("--agent-flags", shlex.split, "", "more flags, as in --agent-flags='--profile wan'")
     add("--node", str, str(ROOT / "target/release/stack-node"), "stack-node binary")
     add("--serf", str, "serf", "serf binary, or none")
@@ -465,6 +510,8 @@ def parse_args() -> Args:
         parser.error("--members and --agents must be at least 3, and --runs at least 1")
     if not 0 < args.loss < 100 or args.loss_seconds <= 0:
         parser.error("--loss must be from 1 to 99, and --loss-seconds positive")
+    if "detection-under-loss" in args.only and args.agents < args.runs + len(SEEDS):
+        parser.error(f"each run stops an agent, so --agents must exceed --runs by {len(SEEDS)}")
 
     if args.serf == "none":
         args.programs = [program for program in args.programs if program != "serf"]
