@@ -9,6 +9,8 @@ mod full_socket;
 #[cfg(target_os = "linux")]
 mod icmp;
 #[cfg(target_os = "linux")]
+mod long_join;
+#[cfg(target_os = "linux")]
 mod routing;
 #[cfg(target_os = "linux")]
 mod seed_aliases;

@@ -1,0 +1,91 @@
+//! `foca-agent join` with a whole subnet, in which most hosts are off.
+
+use std::io::Write as _;
+use std::net::SocketAddr;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, thread};
+
+use serde_json::json;
+
+use crate::support::client::TestCluster;
+use crate::support::harness::{HANG_TIMEOUT, command, run_to_completion};
+use crate::support::namespace::{is_isolated, run};
+
+/// Three quarters of Linux's default send buffer. Once that is full, no ack leaves.
+const QUEUED_BYTES_MAX: u64 = 156 * 1_024;
+
+#[test]
+fn long_join_leaves_room_for_acks_and_finds_the_last_seed() {
+    if !is_isolated() {
+        return;
+    }
+    run("ip link add name one type veth peer name two && ip link set one up && ip link set two up");
+    run("ip address add 10.9.1.1/16 dev one");
+
+    // Side by side, because each takes 18 s.
+    let cluster = TestCluster::new("long-join");
+    thread::scope(|scope| {
+        for (name, commands, abandoned) in [("one", 1, 0), ("four", 4, 0), ("retried", 1, 6)] {
+            let (agent, socket) = cluster.start_at(name, "10.9.1.1:0", &[]);
+            let (live, _) = cluster.start_at(&format!("{name}-seed"), "10.9.1.1:0", &[]);
+            scope.spawn(move || {
+                let (agent, live) = (agent, live);
+                let absent = (1..=255).map(|host| format!("10.9.0.{host}:7946"));
+                let seeds: Vec<_> = absent.chain([live.addr.to_string()]).collect();
+                let most = most_queued_bytes(agent.addr, || {
+                    (0..abandoned).for_each(|_| abandon_join(&socket, &seeds));
+                    join_concurrently(&socket, &seeds, commands);
+                });
+                assert!((1..QUEUED_BYTES_MAX).contains(&most), "{name}: {most}");
+            });
+        }
+    });
+}
+
+/// Sends a request and disconnects, like a client under `timeout`.
+fn abandon_join(socket: &Path, seeds: &[String]) {
+    let body = json!({"seeds": seeds}).to_string();
+    let length = body.len();
+    let request = format!("POST /v1/join HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
+    let mut stream = UnixStream::connect(socket).expect("it listens");
+    stream.write_all(request.as_bytes()).expect("it reads");
+    thread::sleep(Duration::from_millis(500));
+}
+
+/// Runs several commands at once, each of which must find the last seed.
+fn join_concurrently(socket: &Path, seeds: &[String], commands: usize) {
+    let expected = format!("{}: joined\n", seeds[seeds.len() - 1]);
+    thread::scope(|scope| {
+        for _ in 0..commands {
+            scope.spawn(|| {
+                let mut join = command(&["join"]);
+                join.args(seeds).env("FOCA_AGENT", socket);
+                let output = run_to_completion(HANG_TIMEOUT, join);
+                assert!(output.stdout.ends_with(expected.as_bytes()), "{output:?}");
+            });
+        }
+    });
+}
+
+/// Returns the most that the send buffer of the socket at `addr` holds during `action`.
+fn most_queued_bytes(addr: SocketAddr, action: impl FnOnce() + Send) -> u64 {
+    let port = format!(":{:04X}", addr.port());
+    thread::scope(|scope| {
+        let action = scope.spawn(action);
+        let mut most = 0;
+        while !action.is_finished() {
+            for line in fs::read_to_string("/proc/net/udp").expect("Linux").lines() {
+                let fields: Vec<_> = line.split_whitespace().collect();
+                if fields[1].ends_with(&port) {
+                    let (queued, _received) = fields[4].split_once(':').expect("two queues");
+                    most = most.max(u64::from_str_radix(queued, 16).expect("a number"));
+                }
+            }
+            thread::sleep(Duration::from_millis(50));
+        }
+        action.join().expect("it succeeds");
+        most
+    })
+}
