@@ -12,7 +12,7 @@ use crate::context::lifecycle_requests::LeaveReport;
 use crate::daemon::background_tasks::Services;
 use crate::daemon::event_log::EventLog;
 use crate::daemon::node::Member;
-use crate::signals::Signals;
+use crate::signals::{Caught, Signals};
 
 /// Timeout of a graceful leave, including the time to send pending events and tag changes.
 pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
@@ -22,26 +22,54 @@ const LEAVE_HANDLERS_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFUNCT: &str = "permanently declared down: another node uses or spoofs this address";
 
+/// The signals that stop the agent, of which only the second interrupts a leave. A supervisor may
+/// send its first while a leave that a client has requested is still running.
+struct StopSignals {
+    signals: Signals,
+    has_caught_one: bool,
+}
+
+impl StopSignals {
+    async fn first(&mut self) -> Caught {
+        let caught = self.signals.next().await;
+        self.has_caught_one = true;
+        caught
+    }
+
+    /// Waits for the second signal. Cancel safe.
+    async fn second(&mut self) -> Failure {
+        if !self.has_caught_one {
+            let name = self.first().await.name;
+            info!("{name}: already stopping; a second signal exits immediately");
+        }
+        Failure::Interrupted(self.signals.next().await.signal)
+    }
+}
+
 /// Logs membership events until a signal arrives, a client requests a leave, the node fails or a
 /// background task panics. Then shuts the agent down.
 ///
-/// A signal or a leave request starts a graceful leave. A signal during that leave interrupts it.
+/// A signal or a leave request starts a graceful leave. Only a second signal interrupts it.
 pub(crate) async fn run_until_signal(
     node: Member,
     mut services: Services,
-    mut signals: Signals,
+    signals: Signals,
     mut event_log: EventLog,
 ) -> Result<(), Failure> {
     let handle = node.handle.clone();
     let mut updates = handle.watch();
     let tasks = async { tokio::try_join!(services.tasks.join(), services.leave_handlers.join()) };
     let mut warnings = Vec::new();
+    let mut signals = StopSignals {
+        signals,
+        has_caught_one: false,
+    };
 
     let outcome = tokio::select! {
         outcome = log_events(&handle, &mut updates, &mut event_log) => outcome,
         // No graceful leave, because a supervisor is expected to restart the agent.
         Err(failure) = tasks => Err(failure),
-        caught = signals.next() => {
+        caught = signals.first() => {
             services.notifier.stopping();
             leave(&handle, caught.name, &mut signals, &mut warnings).await
         }
@@ -76,7 +104,7 @@ pub(crate) async fn run_until_signal(
         finished = handlers => if finished.is_err() {
             warn!("handlers for member-leave did not finish within {LEAVE_HANDLERS_TIMEOUT:?}");
         },
-        caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
+        failure = signals.second() => return Err(failure),
     }
 
     let report = LeaveReport {
@@ -122,7 +150,7 @@ async fn log_events(
 async fn leave(
     handle: &Handle,
     cause: &str,
-    signals: &mut Signals,
+    signals: &mut StopSignals,
     warnings: &mut Vec<String>,
 ) -> Result<(), Failure> {
     info!("{cause}: leaving the cluster");
@@ -134,7 +162,7 @@ async fn leave(
                 warnings.push(format!("graceful leave is incomplete: {error}"));
             }
         }
-        caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
+        failure = signals.second() => return Err(failure),
     }
     let peers = handle.members_count();
     match handle.leave_recipients() {
