@@ -20,7 +20,8 @@ foca_core::errors! {
     EventError {
         /// The event exceeds [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX) or does not fit into a
         /// datagram.
-        TooLong => "an event is limited to 1,024 bytes and must fit into one datagram",
+        TooLong => "an event's name and payload are limited to 1,011 bytes together (a typed event \
+            to 1,024), and must fit into one datagram",
         /// The node has just accepted [`EVENTS_PENDING_MAX`](crate::EVENTS_PENDING_MAX) events, or
         /// too many are waiting for its share of a busy cluster.
         TooMany => "too many pending events (limit 64, or less in a busy cluster); retry later",

@@ -52,7 +52,8 @@ impl<I: Addressable> Diagnostics<I> {
             tracing::warn!(
                 "other members suspected this one, because its acks were late or lost; if \
                  `foca-agent ping` shows silent peers, check the firewalls; otherwise, if it is \
-                 declared down, raise `pause_tolerance` (the agent's --pause-tolerance) on all members"
+                 declared down, raise `pause_tolerance` (the agent's --pause-tolerance) on all \
+                 members; that does not help if a firewall rejects packets instead of dropping them"
             );
         }
     }
