@@ -1,9 +1,9 @@
-//! Detection of filters that select every member by mistake.
+//! Detection of filters that select every member, or none, by mistake.
 //!
 //! A filter treats a missing tag as empty, so a misspelt `role!=db` or `drain=` excludes no member.
 //! Such a filter is syntactically valid, so it is checked against the tags that the members have.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use foca_runtime::text::sanitize;
@@ -159,13 +159,46 @@ fn glob_matches(globs: &str, value: &str) -> bool {
     filter.is_ok_and(|filter| filter.is_pattern() && filter.accepts(|_| value))
 }
 
-/// Returns the error text for filters that match no member: the corrected filter if one uses
-/// another tool's syntax, and otherwise `message`.
+/// Returns a warning if two filters require different values of one tag, such as `role=web` and
+/// `role=db`. Two patterns are not compared.
+pub fn find_conflict(filters: &[Filter]) -> Option<String> {
+    let required = filters.iter().filter(|filter| !filter.is_negated());
+    let literals = required.clone().filter(|filter| !filter.is_pattern());
+    // One literal for each tag is enough, because any other either equals it or conflicts with it.
+    let literals: BTreeMap<_, _> = literals.rev().map(|it| (it.key(), it)).collect();
+    let (first, second) = required.clone().find_map(|other| {
+        let literal = *literals.get(other.key())?;
+        (!other.accepts(|_| literal.value())).then_some((literal, other))
+    })?;
+    let mut warning = format!(
+        "the filters {:?} and {:?} exclude each other, because a member must match all filters",
+        first.to_string(),
+        second.to_string()
+    );
+
+    // A pattern cannot stand for a missing tag, or for a value that has its special characters.
+    let key = first.key();
+    let rivals = required.filter(|filter| filter.key() == key);
+    let fits = |it: &Filter| {
+        it.is_pattern() || !it.value().is_empty() && !it.value().contains([',', '*', '='])
+    };
+    if rivals.clone().all(fits) {
+        let list = rivals.map(Filter::value).collect::<Vec<_>>().join(",");
+        warning += &format!("; did you mean {:?}?", format!("{key}~{list}"));
+    }
+    Some(warning)
+}
+
+/// Returns the error text for filters that match no member: the corrected filter if two conflict or
+/// one uses another tool's syntax, and otherwise `message`.
 pub fn explain_no_match<'a>(
     message: &str,
     filters: &[Filter],
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
 ) -> String {
+    if let Some(conflict) = find_conflict(filters) {
+        return conflict;
+    }
     let findings = check_handler_filters(filters, members);
     let is_syntax = |finding: &&Finding| {
         matches!(
@@ -226,6 +259,7 @@ pub(crate) fn typo_warning<I: Addressable>(filters: &[Filter], view: &View<I>) -
         .filter_map(|filter| check_filter(filter, tags.clone(), SimilarValues::Skip))
         .find(Finding::is_error)
         .map(|finding| finding.to_string())
+        .or_else(|| find_conflict(filters))
 }
 
 fn check_filter<'a>(
@@ -484,6 +518,42 @@ mod tests {
             "role!~^w",
         ] {
             assert!(check(filter).expect(filter).is_error(), "{filter}");
+        }
+    }
+
+    #[test]
+    fn conflicting_filters_are_reported() {
+        let conflict = |line: &str| {
+            let filters: Vec<_> = line.split(' ').map(|it| it.parse().expect(it)).collect();
+            find_conflict(&filters)
+        };
+        for (line, meant) in [
+            ("role=web role=batch", Some("role~web,batch")),
+            ("role=a dc=b role=c role!=d role=e", Some("role~a,c,e")),
+            ("role~db* role=web", Some("role~db*,web")),
+            ("drain= drain=kernel", None),
+            ("role=web role=a,b", None),
+            ("role=web role=w*", None),
+            ("role=web role=a=b", None),
+        ] {
+            let warning = conflict(line).expect(line);
+            let hint = warning.split_once("; did you mean ").map(|it| it.1);
+            assert_eq!(
+                hint,
+                meant.map(|it| format!("{it:?}?")).as_deref(),
+                "{line}"
+            );
+            assert!(!warning.contains("no member"), "{warning}");
+        }
+        for line in [
+            "role=web role=web",
+            "role=web dc=db",
+            "role=web role!=db",
+            "role!=web role!=db",
+            "role=web role~w*,db",
+            "role~w* role~*b",
+        ] {
+            assert_eq!(conflict(line), None, "{line}");
         }
     }
 

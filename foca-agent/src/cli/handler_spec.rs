@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use foca_http::Filter;
-use foca_http::filter_check::{Finding, check_handler_filters};
+use foca_http::filter_check::{Finding, check_handler_filters, find_conflict};
 use foca_runtime_tokio::limits::QUERY_NAME_BYTES_MAX;
 use foca_runtime_tokio::{MemberView, View};
 use serde::Deserialize;
@@ -130,6 +130,12 @@ impl Handler {
 
     pub(crate) fn accepts(&self, member: &MemberView) -> bool {
         Filter::all_match(&self.filters, member)
+    }
+
+    /// Returns a warning if no member can ever match the handler's filters.
+    pub(crate) fn conflict_warning(&self) -> Option<String> {
+        let conflict = find_conflict(&self.filters)?;
+        Some(format!("handler {self} never runs: {conflict}"))
     }
 
     /// Logs a warning if one of the handler's filters looks misspelt, and returns whether a warning

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use foca_http::Filter;
-use foca_http::filter_check::{Finding, check_filters, explain_no_match};
+use foca_http::filter_check::{Finding, check_filters, explain_no_match, find_conflict};
 use form_urlencoded::Serializer;
 
 use crate::Failure;
 use crate::client::connection::Agent;
+use crate::client::output::warn;
 use crate::client::schema::Member;
 use crate::util::member_names::is_name_of;
 
@@ -47,8 +48,16 @@ impl<'a> Selector<'a> {
         check_filters(&self.filters, members.iter().map(Member::iter_tags))
     }
 
-    /// Returns the error text for filters that match no member: the corrected filter if one uses
-    /// another tool's syntax, and otherwise `message`.
+    /// Warns if no member can ever match, for a command that would wait for one in silence.
+    pub(crate) fn warn_about_conflict(args: &[String]) {
+        let filters: Vec<_> = args.iter().filter_map(|arg| arg.parse().ok()).collect();
+        if let Some(conflict) = find_conflict(&filters) {
+            warn(conflict);
+        }
+    }
+
+    /// Returns the error text for filters that match no member: the corrected filter if two
+    /// conflict or one uses another tool's syntax, and otherwise `message`.
     pub(crate) fn explain_no_match(&self, message: &str, members: &[Member]) -> String {
         explain_no_match(
             message,

@@ -24,6 +24,9 @@ const SINCE_DEFAULT: Duration = Duration::from_secs(u32::MAX as u64);
 pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let selector = Selector::parse(&options.selectors, &agent)?;
+    if options.follow {
+        Selector::warn_about_conflict(&options.selectors);
+    }
     let print = if options.client.json {
         print_json
     } else {

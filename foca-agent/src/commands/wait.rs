@@ -21,6 +21,7 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 const TAGS_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
+    Selector::warn_about_conflict(&options.selectors);
     let start = Instant::now();
     let mut has_responded = false;
     let mut has_warned = false;
