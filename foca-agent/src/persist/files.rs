@@ -208,8 +208,10 @@ pub(crate) fn check_distinct_paths(options: &AgentOptions) -> Result<(), Failure
         ("--state", Kind::State, &options.state),
         ("-f/--filename", Kind::Members, &options.run.filename),
     ];
-    let read = [&options.config, &options.tags, &options.secret_file];
-    let all = written.iter().map(|(.., path)| *path).chain(read);
+    let all = options
+        .input_paths()
+        .into_iter()
+        .chain(options.output_paths());
     let paths: Vec<PathBuf> = all.flatten().map(|path| canonical_path(path)).collect();
     for (option, kind, path) in written {
         let Some(path) = path else { continue };
