@@ -1,12 +1,5 @@
 //! The conformance suite on smol and on async-std.
 
-#[path = "../../foca-runtime-tokio/tests/ports/mod.rs"]
-mod ports;
-#[cfg(target_os = "linux")]
-#[path = "../../foca-runtime-tokio/tests/skip/mod.rs"]
-mod skip;
-#[path = "../../foca-runtime-tokio/tests/tcp/mod.rs"]
-mod tcp;
 mod transport;
 
 use std::future::Future;
@@ -15,7 +8,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_runtime::testing::Shell;
-use foca_runtime_smol::{SmolIo, SmolSockets as Sockets, bind, bind_transports, join};
+use foca_runtime_smol::{SmolIo, bind, bind_transports, join};
+use foca_runtime_support::{ports, tcp};
 
 struct Smol;
 
@@ -69,11 +63,6 @@ impl Shell for AsyncStd {
     }
 }
 
-/// Returns the executor of the TCP tests.
-const fn executor() -> Smol {
-    Smol
-}
-
 mod smol_executor {
     foca_runtime::conformance!(super::Smol);
 }
@@ -82,10 +71,21 @@ mod async_std_executor {
     foca_runtime::conformance!(super::AsyncStd);
 }
 
+mod over_tcp {
+    use super::*;
+    foca_runtime::conformance!(tcp::OverTcp(Smol, bind_transports));
+
+    #[test]
+    fn nodes_that_send_on_different_transports_join() -> io::Result<()> {
+        let join = async |addrs| Ok(join(addrs, |config| config).await?.0);
+        tcp::nodes_that_send_on_different_transports_join(&Smol, join)
+    }
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn refused_datagrams_are_reported() {
-    if !skip::has_icmp_errors() {
+    if !foca_runtime_support::skip::has_icmp_errors() {
         return;
     }
     foca_runtime::testing::refused_datagrams_are_reported(&Smol);

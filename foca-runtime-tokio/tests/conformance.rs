@@ -1,9 +1,5 @@
 //! The conformance suite on the current-thread and multi-thread runtimes, and custom transports.
 
-mod ports;
-#[cfg(target_os = "linux")]
-mod skip;
-mod tcp;
 mod transport;
 
 use std::future::Future;
@@ -12,7 +8,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_runtime::testing::Shell;
-use foca_runtime_tokio::{TokioIo, TokioSockets as Sockets, bind, bind_transports, join};
+use foca_runtime_support::{ports, tcp};
+use foca_runtime_tokio::{TokioIo, bind, bind_transports, join};
 use tokio::runtime::{Builder, Runtime};
 
 struct Tokio(Runtime);
@@ -47,11 +44,6 @@ impl Shell for Tokio {
     }
 }
 
-/// Returns the executor of the TCP tests.
-fn executor() -> Tokio {
-    Tokio::on(Builder::new_current_thread())
-}
-
 mod current_thread {
     use super::*;
     foca_runtime::conformance!(Tokio::on(Builder::new_current_thread()));
@@ -62,10 +54,27 @@ mod multi_thread {
     foca_runtime::conformance!(Tokio::on(Builder::new_multi_thread()));
 }
 
+mod over_tcp {
+    use super::*;
+    foca_runtime::conformance!(tcp::OverTcp(
+        Tokio::on(Builder::new_current_thread()),
+        bind_transports
+    ));
+
+    #[test]
+    fn nodes_that_send_on_different_transports_join() -> io::Result<()> {
+        let join = async |addrs| Ok(join(addrs, |config| config).await?.0);
+        tcp::nodes_that_send_on_different_transports_join(
+            &Tokio::on(Builder::new_current_thread()),
+            join,
+        )
+    }
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn refused_datagrams_are_reported() {
-    if !skip::has_icmp_errors() {
+    if !foca_runtime_support::skip::has_icmp_errors() {
         return;
     }
     for builder in [Builder::new_current_thread(), Builder::new_multi_thread()] {

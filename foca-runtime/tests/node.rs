@@ -11,11 +11,7 @@ use foca_runtime::io::Instant;
 use foca_runtime::limits::ADDRS_PER_NAME_MAX;
 use foca_runtime::protocol::{Member, Node, Reject};
 use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec, Status};
-
-#[path = "driver/support/log.rs"]
-mod log;
-
-use log::Log;
+use foca_runtime_support::log::Log;
 
 type PlainNode = Node<NodeId, PostcardCodec>;
 

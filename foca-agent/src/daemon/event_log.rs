@@ -124,14 +124,14 @@ impl EventLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::util::captured_log::Log;
+    use foca_runtime_support::log::Log;
     use foca_runtime_tokio::View;
     use foca_runtime_tokio::limits::LOG_INTERVAL;
     use std::collections::BTreeMap;
 
     #[tokio::test(start_paused = true)]
     async fn flood_of_changes_is_rate_limited() {
-        let (log, _guard) = Log::capture();
+        let log = Log::begin();
 
         let id = NodeId::new("127.0.0.1:8001".parse().expect("an address"), 7);
         let mut event_log = EventLog::new(LogFormat::Text);
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn log_lines_have_the_member_address() {
-        let (log, _guard) = Log::capture();
+        let log = Log::begin();
 
         let addr = "127.0.0.1:8001".parse().expect("an address");
         for (name, suffix) in [("", ""), ("db3", " (db3)")] {

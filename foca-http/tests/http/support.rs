@@ -5,12 +5,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use foca_http::{Limits, StatusService, serve};
+use foca_runtime_support::ports;
 use foca_runtime_tokio::{Config, Handle, NodeConfig, NodeId, PostcardCodec, bind, spawn};
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
-
-use crate::ports;
 
 /// Timeout for each condition that a test waits for.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);

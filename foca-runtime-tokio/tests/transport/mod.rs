@@ -6,11 +6,11 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use foca_runtime::testing::memory::{INBOX_MAX, Key, KeyedId, MemoryTransport, Network};
+use foca_runtime_support::log::Log;
 use foca_runtime_tokio::io::{Instant, Transport, WriteMetrics};
 use foca_runtime_tokio::protocol::{Member, Reject};
 use foca_runtime_tokio::{Config, Handle, NodeConfig, PostcardCodec, State, spawn_transport};
 use tokio::time::{self, sleep, timeout};
-use tracing_subscriber::util::SubscriberInitExt as _;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -324,14 +324,7 @@ async fn graceful_leave_waits_for_the_transport_within_its_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_plaintext_transport_causes_a_warning() {
-    let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("plaintext.log");
-    let file = std::fs::File::create(&path).expect("a log file");
-    // With a single subscriber, another test's thread could disable a callsite for all.
-    let _second = tracing_subscriber::registry().set_default();
-    let _guard = tracing_subscriber::fmt()
-        .with_writer(file)
-        .finish()
-        .set_default();
+    let log = Log::begin();
     let network = Network::default();
     for (n, is_plaintext) in [(1, false), (2, true)] {
         start_at(
@@ -343,7 +336,7 @@ async fn only_a_plaintext_transport_causes_a_warning() {
                 ..Script::default()
             },
         );
-        let log = std::fs::read_to_string(&path).expect("a log file");
+        let log = log.text();
         assert_eq!(log.contains("nothing is encrypted"), is_plaintext, "{log}");
     }
 }

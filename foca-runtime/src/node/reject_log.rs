@@ -107,47 +107,12 @@ impl<A: Display> RejectLog<A> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::fmt::Debug;
-    use std::sync::{Arc, Mutex};
-    use tracing::field::{Field, Visit};
-    use tracing::{Event, Metadata, Subscriber, span};
-
-    /// Collects log lines as strings.
-    #[derive(Clone, Default)]
-    struct Lines(Arc<Mutex<Vec<String>>>);
-
-    impl Subscriber for Lines {
-        fn enabled(&self, _: &Metadata<'_>) -> bool {
-            true
-        }
-        fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
-            span::Id::from_u64(1)
-        }
-        fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
-        fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
-        fn event(&self, event: &Event<'_>) {
-            let mut line = Line(event.metadata().level().to_string());
-            event.record(&mut line);
-            self.0.lock().unwrap().push(line.0);
-        }
-        fn enter(&self, _: &span::Id) {}
-        fn exit(&self, _: &span::Id) {}
-    }
-
-    struct Line(String);
-
-    impl Visit for Line {
-        fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-            self.0 += &format!(" {field}={value:?}");
-        }
-    }
+    use foca_runtime_support::log::Log;
 
     fn logged(scenario: impl FnOnce(&mut RejectLog<std::net::SocketAddr>)) -> Vec<String> {
-        // With a single subscriber, another test's thread could disable a callsite for all.
-        let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
-        let lines = Lines::default();
-        tracing::subscriber::with_default(lines.clone(), || scenario(&mut RejectLog::new()));
-        lines.0.lock().unwrap().clone()
+        let log = Log::with_max_level(tracing::Level::TRACE);
+        scenario(&mut RejectLog::new());
+        log.take()
     }
 
     const fn second(seconds: u64) -> Instant {
@@ -170,7 +135,7 @@ mod tests {
             assert_eq!(reject_log.poll_timeout(), None);
         });
         assert_eq!(lines.len(), 2, "{lines:?}");
-        let said = |text: &str| format!("WARN message=datagrams were rejected; {text}");
+        let said = |text: &str| format!("WARN datagrams were rejected; {text}");
         assert_eq!(lines[0], said("1 was too short"));
         assert_eq!(
             lines[1],

@@ -1,25 +1,32 @@
-//! The conformance suite and `join` over TCP. `foca-runtime-smol` runs this file too.
+//! The tests over TCP that each executor runs.
 
 use std::future::Future;
 use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
+use foca_runtime::io::{Io, Sockets, TimeSource};
 use foca_runtime::testing::{Shell, within};
-use foca_runtime::{Addresses, Transports};
+use foca_runtime::{Addresses, Handle, Transports};
 
-use crate::{Sockets, bind_transports, executor, join, ports};
+use crate::ports;
 
-struct OverTcp<S>(S);
+/// An executor and its `bind_transports`, for the conformance suite.
+pub struct OverTcp<S, T>(pub S, pub fn(SocketAddr, Transports) -> io::Result<T>);
 
-impl<S: Shell> Shell for OverTcp<S> {
-    type Io = Sockets;
+impl<S, U, T> Shell for OverTcp<S, Sockets<U, T>>
+where
+    S: Shell,
+    U: Io + Send + Unpin + 'static,
+    T: TimeSource + Send + Unpin + 'static,
+{
+    type Io = Sockets<U, T>;
 
-    fn bind(&self, addr: SocketAddr) -> io::Result<Sockets> {
-        bind_transports(ports::reserve(addr), Transports::Tcp)
+    fn bind(&self, addr: SocketAddr) -> io::Result<Self::Io> {
+        self.1(ports::reserve(addr), Transports::Tcp)
     }
 
-    fn local_addr(&self, io: &Sockets) -> io::Result<SocketAddr> {
+    fn local_addr(&self, io: &Self::Io) -> io::Result<SocketAddr> {
         Ok(io.local_addr())
     }
 
@@ -36,25 +43,25 @@ impl<S: Shell> Shell for OverTcp<S> {
         self.0.sleep(duration).await;
     }
 
-    fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
+    fn block_on<R>(&self, future: impl Future<Output = R>) -> R {
         self.0.block_on(future)
     }
 }
 
-foca_runtime::conformance!(OverTcp(executor()));
-
-#[test]
-fn nodes_that_send_on_different_transports_join() -> io::Result<()> {
-    let shell = executor();
+/// Checks that two nodes from an executor's `join` meet, although only one of them sends over TCP.
+pub fn nodes_that_send_on_different_transports_join(
+    shell: &impl Shell,
+    join: impl AsyncFn(Addresses) -> io::Result<Handle>,
+) -> io::Result<()> {
     shell.block_on(async {
         let addresses = Addresses::new().bind("127.0.0.1:0")?;
         let first = addresses.clone().transports(Transports::TcpUdp);
-        let (first, _) = join(first, |config| config).await?;
+        let first = join(first).await?;
         let second = addresses
             .seeds([first.identity().socket_addr().to_string()])?
             .transports(Transports::UdpTcp);
-        let (second, _) = join(second, |config| config).await?;
-        within(&shell, "the members meet", || {
+        let second = join(second).await?;
+        within(shell, "the members meet", || {
             first.members_count() == 1 && second.members_count() == 1
         })
         .await;

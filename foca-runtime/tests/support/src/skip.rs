@@ -1,10 +1,10 @@
-//! Skips tests that cannot run on this machine. The tests of smol and of the agent share this file.
+//! Skips tests that cannot run on this machine.
 
 use std::io::{self, Write as _};
 use std::{env, thread};
 
 /// Returns `is_present`. If it is false, reports the test as skipped, or in the gate panics.
-pub(crate) fn require(what: &str, is_present: bool) -> bool {
+pub fn require(what: &str, is_present: bool) -> bool {
     if !is_present {
         skip(what, env::var_os("FOCA_TEST_NO_SKIP").is_some());
     }
@@ -27,7 +27,7 @@ fn missing_tool_fails_where_it_is_required() {
 
 /// Requires that the kernel reports ICMP port unreachable to an unconnected socket.
 #[cfg(target_os = "linux")]
-pub(crate) fn has_icmp_errors() -> bool {
+pub fn has_icmp_errors() -> bool {
     use std::net::UdpSocket;
     use std::time::Duration;
 

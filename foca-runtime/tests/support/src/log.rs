@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 
-use tracing::Dispatch;
 use tracing::subscriber::{DefaultGuard, NoSubscriber, set_default};
+use tracing::{Dispatch, Level};
 
 /// A shared buffer for log output.
 #[derive(Clone, Default)]
@@ -20,7 +20,7 @@ impl Write for Bytes {
 }
 
 /// Captures the current thread's log lines until it is dropped.
-pub(crate) struct Log {
+pub struct Log {
     bytes: Bytes,
     _guard: DefaultGuard,
     /// With a single subscriber, `tracing` caches a callsite's interest from the first thread that
@@ -29,12 +29,19 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    pub(crate) fn begin() -> Self {
+    /// Starts to capture the lines that an application logs by default.
+    pub fn begin() -> Self {
+        Self::with_max_level(Level::INFO)
+    }
+
+    /// Starts to capture the lines up to `level`.
+    pub fn with_max_level(level: Level) -> Self {
         let second = Dispatch::new(NoSubscriber::default());
         let bytes = Bytes::default();
         let writer = bytes.clone();
         let subscriber = tracing_subscriber::fmt()
             .with_writer(move || writer.clone())
+            .with_max_level(level)
             .with_ansi(false)
             .without_time()
             .with_target(false);
@@ -45,8 +52,16 @@ impl Log {
         }
     }
 
-    pub(crate) fn text(&self) -> String {
+    /// Returns the captured text.
+    pub fn text(&self) -> String {
         let bytes = self.bytes.0.lock().expect("no panic").clone();
         String::from_utf8(bytes).expect("text")
+    }
+
+    /// Removes and returns the captured lines.
+    pub fn take(&self) -> Vec<String> {
+        let bytes = std::mem::take(&mut *self.bytes.0.lock().expect("no panic"));
+        let text = String::from_utf8(bytes).expect("text");
+        text.lines().map(|line| line.trim().to_owned()).collect()
     }
 }

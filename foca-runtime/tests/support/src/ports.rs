@@ -17,7 +17,7 @@ const PORTS: Range<u16> = 20_000..26_000;
 ///
 /// Force this before any test starts a process. A child shares all sockets until it calls `exec`,
 /// so it could hold a port that was just probed.
-pub(crate) static FREE: LazyLock<Vec<u16>> = LazyLock::new(|| {
+pub static FREE: LazyLock<Vec<u16>> = LazyLock::new(|| {
     let is_free = |port: &u16| {
         // Leave a port alone that another test process has claimed, and may be about to bind.
         let claim = UdpSocket::bind((Ipv4Addr::LOCALHOST, port + 1));
@@ -35,7 +35,7 @@ thread_local! {
 
 /// Replaces port 0 of `127.0.0.1` with a port that is reserved for this test. Returns any other
 /// address unchanged.
-pub(crate) fn reserve(addr: SocketAddr) -> SocketAddr {
+pub fn reserve(addr: SocketAddr) -> SocketAddr {
     static TRIED: AtomicUsize = AtomicUsize::new(0);
 
     if addr != (Ipv4Addr::LOCALHOST, 0).into() {

@@ -1,0 +1,6 @@
+//! Test utilities that the runtime, its executors, the HTTP service and the agent share.
+
+pub mod log;
+pub mod ports;
+pub mod skip;
+pub mod tcp;
