@@ -13,6 +13,7 @@ use foca_runtime::io::{
 use crate::time::SmolTime;
 
 /// A UDP socket, timer and clock backed by async-io. The clock starts when the value is created.
+#[derive(Debug)]
 pub struct SmolIo {
     socket: Async<UdpSocket>,
     time: SmolTime,

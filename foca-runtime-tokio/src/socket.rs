@@ -1,5 +1,6 @@
 //! The [`Io`] implementation for tokio.
 
+use std::fmt;
 use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
@@ -62,6 +63,14 @@ impl TokioIo {
     /// Fails if the OS cannot report the address.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
+    }
+}
+
+impl fmt::Debug for TokioIo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TokioIo")
+            .field("socket", &self.socket)
+            .finish_non_exhaustive()
     }
 }
 

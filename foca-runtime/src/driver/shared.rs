@@ -23,6 +23,8 @@ use crate::view::publisher::Latest;
 
 pub(crate) struct Shared<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     state: Mutex<LockedState<I, C, B>>,
+    /// A copy of the node's identity for `Debug`, which must not wait for the node lock.
+    last_identity: Mutex<I>,
     clock: Option<Clock>,
     pub(crate) transport_metrics: Option<WriteMetrics>,
     pub(crate) watchdog: Watchdog,
@@ -60,6 +62,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             clock.clone(),
             stall_timeout(engine.node.config()),
         );
+        let last_identity = Mutex::new(engine.node.identity().clone());
         let state = LockedState {
             engine,
             stats: DriverStats::default(),
@@ -68,6 +71,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         };
         Arc::new(Self {
             state: Mutex::new(state),
+            last_identity,
             clock,
             transport_metrics,
             watchdog,
@@ -88,8 +92,25 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         self.clock.as_ref().map_or(Duration::ZERO, Clock::suspended)
     }
 
-    pub(crate) fn is_locked(&self) -> bool {
-        matches!(self.state.try_lock(), Err(TryLockError::WouldBlock))
+    /// Locks the node, unless that would block.
+    pub(crate) fn try_lock(&self) -> Option<Guard<'_, I, C, B>> {
+        match self.state.try_lock() {
+            Ok(state) => Some(state),
+            Err(TryLockError::Poisoned(error)) => Some(error.into_inner()),
+            Err(TryLockError::WouldBlock) => None,
+        }
+    }
+
+    /// Returns the node's identity as of the driver's last round, without the node lock.
+    pub(crate) fn last_identity(&self) -> I {
+        lock(&self.last_identity).clone()
+    }
+
+    fn update_last_identity(&self, current: &I) {
+        let mut last = lock(&self.last_identity);
+        if *last != *current {
+            last.clone_from(current);
+        }
     }
 
     /// Locks the node and advances its clock to `now`. Returns the resulting time, which never goes
@@ -134,6 +155,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     /// subscribers. The view is published first, so that the reader of an event finds its effect
     /// there.
     pub(crate) fn deliver(&self, mut state: Guard<'_, I, C, B>, view_subscribers: Wakers) {
+        self.update_last_identity(state.engine.node.identity());
         let has_query = state.engine.node.meta().is_some_and(Meta::has_query);
         let has_measured = state.engine.rtts.take_must_wake();
         // Most rounds only answer a probe.

@@ -126,7 +126,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// stuck.
     #[must_use]
     pub fn is_locked(&self) -> bool {
-        self.shared().is_locked()
+        self.shared().try_lock().is_none()
     }
 
     /// Returns the faults that last until an operator resolves them. They do not affect readiness.

@@ -49,7 +49,8 @@ use crate::{Addressable, NodeId};
 /// * Any method that needs the lock, while a callback blocks the driver.
 ///
 /// Never call a method from a [`Broadcasts`] handler or a `tracing` subscriber: those run under the
-/// lock, so the call would deadlock.
+/// lock, so the call would deadlock. `Debug` is safe anywhere: while the lock is taken, it shows
+/// only the identity.
 ///
 /// # Lifetime
 ///
@@ -85,11 +86,21 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Clone for Handle<I, C, B> {
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Handle<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let state = self.0.lock();
-        f.debug_struct("Handle")
-            .field("identity", state.engine.node.identity())
-            .field("status", &state.engine.node.status())
-            .field("members", &state.engine.node.members().len())
-            .finish_non_exhaustive()
+        // `println!` holds the lock of stdout, for which a driver that logs may be waiting. So this
+        // neither waits for the node lock, nor writes while it holds it.
+        let summary = self.0.try_lock().map(|state| {
+            let node = &state.engine.node;
+            (node.identity().clone(), node.status(), node.members().len())
+        });
+
+        let mut fields = f.debug_struct("Handle");
+        match summary {
+            Some((identity, status, members)) => fields
+                .field("identity", &identity)
+                .field("status", &status)
+                .field("members", &members),
+            None => fields.field("identity", &self.0.last_identity()),
+        };
+        fields.finish_non_exhaustive()
     }
 }

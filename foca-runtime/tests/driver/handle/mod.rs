@@ -1,6 +1,7 @@
 //! Commands, events and views of a `Handle`.
 
 mod commands;
+mod debug;
 mod departed;
 mod events;
 mod getters;
