@@ -64,6 +64,27 @@ def test_queries_in_asyncio() -> None:
     asyncio.run(main())
 
 
+@pytest.mark.parametrize(
+    ("is_active", "payload"), [(False, b""), (True, bytes(2_000))], ids=["departed", "too long"]
+)
+def test_timeout_ends_a_loop_that_retries_a_failing_query(
+    *, is_active: bool, payload: bytes
+) -> None:
+    async def retry(node: foca_cluster.Node) -> None:
+        deadline = time.monotonic() + 20
+        while time.monotonic() < deadline:
+            with pytest.raises((UnansweredError, ValueError)):
+                await node.query(node.addr if is_active else "127.0.0.1:1", "load", payload)
+        pytest.fail("the loop kept the timeout from firing")
+
+    async def main() -> None:
+        async with foca_cluster.join(ANY, profile="local") as node:
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(retry(node), 0.05)
+
+    asyncio.run(main())
+
+
 def test_kept_error_of_a_query_holds_no_file_descriptor() -> None:
     async def main() -> None:
         async with foca_cluster.join(ANY, profile="local") as node:

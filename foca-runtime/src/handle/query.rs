@@ -44,7 +44,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// # Errors
     ///
-    /// See [`QueryError`].
+    /// See [`QueryError`]. A query that cannot be sent fails without a delay, after one yield to the
+    /// executor. So sleep between attempts, or a retry loop keeps a core busy.
     pub async fn query(
         &self,
         member: &I,
@@ -52,14 +53,20 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         payload: &[u8],
         timeout: Duration,
     ) -> Result<Vec<u8>, QueryError> {
-        let (query_id, slot) = self.shared().command(|state, now| {
+        let sent = self.shared().command(|state, now| {
             if state.engine.phase() != Phase::Running {
                 return Err(QueryError::Stopped);
             }
             let node = &mut state.engine.node;
             let query_id = node.query(now, member, (name, payload), timeout)?;
             Ok((query_id, state.pending_queries.insert(query_id)))
-        })?;
+        });
+        if sent.is_err() {
+            // Otherwise a loop that retries would starve its own timeout, and the driver.
+            yield_now().await;
+        }
+        let (query_id, slot) = sent?;
+
         let _question = CancelOnDrop {
             node: self,
             query_id,
@@ -104,6 +111,19 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             node: self.clone(),
         }
     }
+}
+
+/// Lets the executor run its other tasks once.
+async fn yield_now() {
+    let mut is_first_poll = true;
+    poll_fn(|cx| {
+        if take(&mut is_first_poll) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        Poll::Ready(())
+    })
+    .await;
 }
 
 /// Cancels an outgoing query if its future is dropped before the response arrives.

@@ -2,18 +2,21 @@
 
 use std::iter::{once, repeat};
 use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use foca_core_support::salted;
 use foca_runtime::io::Instant;
-use foca_runtime::limits::RESPONSE_BYTES_MAX;
-use foca_runtime::protocol::Node;
+use foca_runtime::limits::{OUTGOING_QUERIES_MAX, RESPONSE_BYTES_MAX};
+use foca_runtime::protocol::{Member as Record, Node};
 use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec, QueryError};
 
 use crate::support::log::Log;
 use crate::support::mock_io::{MockMember, WALL_CLOCK};
-use crate::support::poll::now_or_never;
-use crate::support::sim::{Member, MemberHandle, Net};
+use crate::support::poll::{is_ready, now_or_never};
+use crate::support::sim::{Member, MemberHandle, Net, WakeFlag};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -126,7 +129,40 @@ fn queries_fail_when_either_node_stops() {
     net.run(&mut [&mut first], SECOND);
     assert_eq!(now_or_never(own), Some(Err(QueryError::Stopped)));
     let late = node.query(&me, "ping", b"", SECOND);
-    assert_eq!(now_or_never(late), Some(Err(QueryError::Stopped)));
+    assert_eq!(after_one_yield(late), Err(QueryError::Stopped));
+}
+
+/// Returns the output of a future that must yield to the executor exactly once.
+fn after_one_yield<T>(future: impl Future<Output = T>) -> T {
+    let is_woken = Arc::new(WakeFlag(AtomicBool::new(false)));
+    let waker = Waker::from(Arc::clone(&is_woken));
+    let mut future = pin!(future);
+    let first = future.as_mut().poll(&mut Context::from_waker(&waker));
+    assert!(first.is_pending() && is_woken.0.load(Ordering::Relaxed));
+    now_or_never(future).expect("ready at the second poll")
+}
+
+#[test]
+fn query_that_cannot_be_sent_yields_before_it_fails() {
+    let member = Net::new().member(0);
+    let node = &member.handle;
+    let (me, absent) = (node.identity(), NodeId::new(Net::addr(1), 1));
+    let query = |to, payload| node.query(to, "get", payload, SECOND);
+    assert_eq!(after_one_yield(query(&absent, b"")), Err(QueryError::Down));
+    assert_eq!(
+        after_one_yield(query(&me, &[0; 2_000])),
+        Err(QueryError::TooLong)
+    );
+
+    node.merge([Record::alive(absent)]).expect("running");
+    let mut outstanding: Vec<_> = (0..OUTGOING_QUERIES_MAX)
+        .map(|_| Box::pin(query(&absent, b"")))
+        .collect();
+    assert!(!outstanding.iter_mut().any(|query| is_ready(query.as_mut())));
+    assert_eq!(
+        after_one_yield(query(&absent, b"")),
+        Err(QueryError::TooMany)
+    );
 }
 
 /// A process that is restored from a snapshot sees a stall, and must not repeat query numbers.
