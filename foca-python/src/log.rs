@@ -7,6 +7,8 @@ use std::task::Waker;
 
 use pyo3::prelude::*;
 use tracing::{Dispatch, Level};
+use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::layer::SubscriberExt as _;
 
 use crate::wakeup::WakeupFd;
 
@@ -45,7 +47,10 @@ impl Log {
             .with_level(false)
             .with_target(false)
             .with_writer(move || writer.clone());
-        Ok((Self { lines, wakeup }, Dispatch::new(subscriber.finish())))
+        // Python logs the failure of the socket itself, as an error like any other failure.
+        let is_not_duplicate = filter_fn(|line| line.target() != "foca_runtime::driver");
+        let subscriber = subscriber.finish().with(is_not_duplicate);
+        Ok((Self { lines, wakeup }, Dispatch::new(subscriber)))
     }
 
     /// Logs the queued lines from the calling thread, for use before the node has started.

@@ -80,3 +80,42 @@ def test_setup_decides_what_is_logged(run: Callable[..., Program], setup: str, c
     program = run(sys.executable, "-c", f"{PROGRAM}{setup}; fail_a_query()")
     out, _ = program.communicate(timeout=60)
     assert (program.returncode, out.count("query 'load' from")) == (0, count)
+
+
+# It replaces the node's UDP socket with a file, on which receiving fails for good.
+FAILED_SOCKET = """
+import contextlib, socket, threading
+
+logging.basicConfig(stream=sys.stdout, format="%(levelname)s %(message)s")
+node = join()
+node.serve(lambda query: b"")
+if HAS_JOB:
+    node.election().every(1, lambda tick: None, timeout=1)
+
+port = int(node.addr.rpartition(":")[2])
+file = os.open(os.devnull, os.O_RDONLY)
+for number in map(int, os.listdir("/dev/fd")):
+    with contextlib.suppress(OSError), socket.socket(fileno=os.dup(number)) as copy:
+        if copy.type == socket.SOCK_DGRAM and copy.getsockname()[1] == port:
+            os.dup2(file, number)
+with contextlib.suppress(foca_cluster.EndedError):
+    node.set_tag("wakes", "the driver")
+
+# The threads of the log, the job and the handler all end with the node.
+for thread in threading.enumerate():
+    if thread is not threading.current_thread():
+        thread.join(30)
+try:
+    node.members
+except foca_cluster.EndedError as error:
+    print(error, file=sys.stderr)
+"""
+
+
+@pytest.mark.parametrize("has_job", [False, True])
+def test_failed_socket_is_logged_once(python: Callable[..., Program], *, has_job: bool) -> None:
+    program = python(f"HAS_JOB = {has_job}\n{FAILED_SOCKET}")
+    log, raised = program.communicate(timeout=120)
+    [line] = [line for line in log.splitlines() if "socket failed" in line]
+    assert line.startswith("ERROR the node has stopped: the socket failed: ")
+    assert raised.startswith("the socket failed: ")

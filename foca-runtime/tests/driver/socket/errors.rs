@@ -1,4 +1,4 @@
-//! Non-fatal socket errors.
+//! Socket errors.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use foca_runtime::Status;
 use foca_runtime::io::SocketError;
 use foca_runtime::limits::{RECEIVE_ERRORS_MAX, RECEIVE_PAUSE};
 
+use crate::support::log::Log;
 use crate::support::sim::{Net, is_suspicion};
 
 /// Local errors come first, because they cause no suspicion.
@@ -136,4 +137,23 @@ fn failing_socket_is_retried_after_a_pause() {
     net.socket(0, |socket| socket.receives_fail = None);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(20));
     assert_eq!(first.handle.status(), Status::Joined);
+}
+
+#[test]
+fn only_a_node_that_its_socket_stops_logs_an_error() {
+    let log = Log::begin();
+    let net = Net::new();
+    let (mut failing, mut stopped) = net.pair();
+    stopped.handle.stop();
+    net.socket(0, |socket| {
+        socket.receives_fail = Some(ErrorKind::BrokenPipe)
+    });
+    net.run(&mut [&mut failing, &mut stopped], Duration::from_secs(5));
+    assert!(matches!(failing.outcome, Some(Err(_))) && matches!(stopped.outcome, Some(Ok(()))));
+    drop((failing, stopped));
+
+    let mut errors = log.take();
+    errors.retain(|line| line.starts_with("ERROR"));
+    let expected = "ERROR the node has stopped, because its socket failed error=broken pipe";
+    assert_eq!(errors, [expected]);
 }
