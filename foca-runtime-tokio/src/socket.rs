@@ -14,10 +14,20 @@ use foca_runtime::io::{
 };
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
+use tokio::runtime;
 
-use crate::time::TokioTime;
+use crate::time::{TokioTime, current_runtime};
 
 /// A UDP socket, timer and clock backed by tokio. The clock starts when the value is created.
+///
+/// # Runtime
+///
+/// The socket stays with the runtime on which it was created, and any thread can poll its driver.
+/// That runtime must keep running: a current-thread runtime runs only inside its `block_on`.
+///
+/// Stop the node before that runtime shuts down. Otherwise a driver that is polled elsewhere ends
+/// with an error, or panics in tokio's timer if it gets there first. It always does with
+/// [`Transports::Tcp`](crate::Transports::Tcp). Either way, the node stops and its waits end.
 pub struct TokioIo {
     /// The socket for non-blocking reads and writes. Its duplicate, `reactor`, is only used to wait
     /// for readiness, because tokio's methods rely on cached readiness and miss a datagram that
@@ -31,6 +41,8 @@ pub struct TokioIo {
     /// socket's error queue may still hold unread errors.
     icmp_errors: Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>,
     time: TokioTime,
+    /// The runtime of `reactor`. The thread that polls may have another one, or none.
+    runtime: runtime::Handle,
 }
 
 impl TokioIo {
@@ -53,6 +65,7 @@ impl TokioIo {
             writable: None,
             icmp_errors: None,
             time,
+            runtime: current_runtime()?,
         })
     }
 
@@ -129,6 +142,7 @@ impl Io for TokioIo {
                 if let Some(writable) = &self.writable {
                     ready!(writable.poll_send_ready(cx))?;
                 }
+                let _context = self.runtime.enter();
                 let duplicate = UdpSocket::from_std(self.socket.try_clone()?)?;
                 let readiness = duplicate.poll_send_ready(cx);
                 self.writable = Some(duplicate);

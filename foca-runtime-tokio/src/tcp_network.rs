@@ -10,11 +10,13 @@ use foca_runtime::tcp::{self, Limits, Network, Stream, Tcp};
 use socket2::SockRef;
 use tokio::io::Interest;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime;
 
 use crate::socket::TokioIo;
 use crate::time::{TokioTime, current_runtime};
 
-/// UDP and TCP sockets backed by tokio, for [`spawn`](crate::spawn).
+/// UDP and TCP sockets backed by tokio, for [`spawn`](crate::spawn). Like a
+/// [`TokioIo`](TokioIo#runtime), they stay with the runtime on which they were created.
 pub type TokioSockets = Sockets<TokioIo, TokioTime>;
 
 /// Binds UDP, TCP or both to one port. Otherwise the same as [`bind`](crate::bind).
@@ -54,6 +56,8 @@ pub struct TokioNetwork {
     listener: net::TcpListener,
     reactor: TcpListener,
     addr: SocketAddr,
+    /// The runtime of `reactor`. The thread that polls may have another one, or none.
+    runtime: runtime::Handle,
 }
 
 impl TokioNetwork {
@@ -67,12 +71,13 @@ impl TokioNetwork {
     ///
     /// Panics if the runtime was built without I/O enabled.
     pub fn new(listener: net::TcpListener) -> io::Result<Self> {
-        current_runtime()?;
+        let runtime = current_runtime()?;
         listener.set_nonblocking(true)?;
         Ok(Self {
             reactor: TcpListener::from_std(listener.try_clone()?)?,
             addr: listener.local_addr()?,
             listener,
+            runtime,
         })
     }
 }
@@ -85,6 +90,7 @@ impl Network for TokioNetwork {
     }
 
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<(TokioStream, SocketAddr)>> {
+        let _context = self.runtime.enter();
         let (stream, from) = match self.listener.accept() {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 ready!(self.reactor.poll_accept(cx))?
@@ -99,6 +105,7 @@ impl Network for TokioNetwork {
     }
 
     fn dial(&mut self, to: SocketAddr) -> io::Result<TokioStream> {
+        let _context = self.runtime.enter();
         TcpStream::from_std(tcp::dial(self.addr.ip(), to)?).map(TokioStream)
     }
 }
