@@ -39,3 +39,50 @@ fn readme_shows_the_test_above() {
     let code = shown.strip_prefix("rust,no_run\n").expect("code in Rust");
     assert!(include_str!("readme.rs").contains(code));
 }
+
+mod own_runtime {
+    use std::sync::LazyLock;
+
+    use foca_runtime_tokio::{Addresses, Handle, join};
+    use tokio::runtime::{Builder, Runtime};
+
+    // A static is never dropped, so the runtime outlives the node.
+    static NODE_RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
+        let mut builder = Builder::new_multi_thread();
+        builder.worker_threads(1).thread_name("foca").enable_all();
+        builder.build().expect("cannot start the node's runtime")
+    });
+
+    async fn start_node(addrs: Addresses) -> std::io::Result<Handle> {
+        let joining = join(addrs, |config| config.cluster("demo"));
+        let (node, _task) = NODE_RUNTIME.spawn(joining).await??;
+        Ok(node)
+    }
+
+    #[tokio::test]
+    async fn nodes_meet_while_the_application_runs_no_task() -> std::io::Result<()> {
+        use std::time::{Duration, Instant};
+
+        let addrs = Addresses::new().bind("127.0.0.1:0")?;
+        let first = start_node(addrs.clone()).await?;
+        let seed = first.identity().socket_addr().to_string();
+        let second = start_node(addrs.seeds([seed])?).await?;
+
+        // This never awaits, so a driver on this runtime would not get its turn.
+        let start = Instant::now();
+        while first.members_count() == 0 || second.members_count() == 0 {
+            assert!(start.elapsed() < Duration::from_secs(50), "timed out");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn readme_shows_the_runtime_above() {
+    let mut blocks = include_str!("../README.md").split("```");
+    let shown = blocks.find(|block| block.contains("NODE_RUNTIME"));
+    let code = shown.and_then(|block| block.strip_prefix("rust\n"));
+    let unindented = include_str!("readme.rs").replace("\n    ", "\n");
+    assert!(unindented.contains(code.expect("a runtime for the node")));
+}

@@ -105,8 +105,9 @@ impl StallDetector {
         if self.log.admit(now) {
             tracing::warn!(
                 "this process was stalled for at least {:.1} s, so peers may have declared it \
-                 down: it was stopped or suspended, or a task, callback or log subscriber blocked \
-                 its executor; run blocking code in `spawn_blocking` or on a thread, and allow for \
+                 down: it was stopped or suspended, its executor was overloaded, or a task, \
+                 callback or log subscriber blocked it; run blocking code in `spawn_blocking` or \
+                 on a thread, give the node a runtime of its own if tasks queue, and allow for \
                  other pauses with a pause tolerance",
                 length.as_secs_f32()
             );

@@ -43,14 +43,16 @@ use crate::{Addressable, NodeId};
 /// lock with the driver, which holds it while it handles one datagram or deadline, and most return
 /// within microseconds. The exceptions are:
 ///
-/// * [`set_secret`](Self::set_secret) with a passphrase, which takes up to 100 ms per passphrase.
+/// * [`set_secret`](Self::set_secret) with a passphrase, which takes up to 100 ms per passphrase,
+///   or half a second in a debug build.
 /// * Methods that copy the member list, including the first call to [`view`](Self::view), which
 ///   take time in proportion to the cluster size.
 /// * Any method that needs the lock, while a callback blocks the driver.
 ///
 /// Never call a method from a [`Broadcasts`] handler or a `tracing` subscriber: those run under the
-/// lock, so the call would deadlock. `Debug` is safe anywhere: while the lock is taken, it shows
-/// only the identity.
+/// lock, so the call would deadlock. For the same reason, never call one while you hold a lock that
+/// they take, such as `stdout().lock()` if the log goes there. `Debug` is safe anywhere: while the
+/// node is locked, it shows only the identity.
 ///
 /// # Lifetime
 ///

@@ -82,6 +82,7 @@ fn flapping_member_logs_the_cause() {
     }
     assert_eq!(lines("this process was stalled for "), 1);
     assert_eq!(lines("run blocking code in `spawn_blocking`"), 1);
+    assert_eq!(lines("its executor was overloaded"), 1);
     assert_eq!(lines("other members suspected this one"), 1);
     // A host suspend also stops the clock.
     net.run(&mut [&mut first, &mut second], Duration::from_secs(60));
