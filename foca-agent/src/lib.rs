@@ -4,6 +4,9 @@
 //! [`program`] is the binary's entry point. [`Cli`] parses the options that need no secret, [`run`]
 //! and [`demo`] run on a tokio runtime, and [`Failure`] gives the exit code.
 //!
+//! Neither [`run`] nor [`demo`] is cancel safe. Dropping the future skips the graceful leave, and
+//! its nodes can keep running until the runtime shuts down. Stop them with a signal instead.
+//!
 //! The crate's README links to the manual of the `foca-agent` command.
 
 #![forbid(unsafe_code)]

@@ -113,6 +113,11 @@ impl StatusService {
     ///
     /// The returned future records the event history and must run on a tokio runtime. It completes
     /// after the service is dropped.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future ends the recording for good, so `/v1/events` gets no further events. The
+    /// other routes keep working.
     #[cfg(feature = "server")]
     pub fn without_thread<I, C, B>(
         node: &Handle<I, C, B>,

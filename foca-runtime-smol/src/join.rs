@@ -12,7 +12,7 @@ use crate::{register, spawn};
 ///
 /// `configure` sets everything except the addresses, such as the cluster name and the secret. This
 /// waits only if the advertised address depends on a seed that does not resolve or has no route
-/// yet; see [`Addresses::advertised`]. Dropping the future stops waiting and releases the port.
+/// yet; see [`Addresses::advertised`].
 ///
 /// Unlike one from [`spawn`], the node [receives metadata](NodeConfig::receive_meta) by default.
 ///
@@ -21,6 +21,14 @@ use crate::{register, spawn};
 /// # Errors
 ///
 /// Fails if the addresses or the configuration are invalid, or if the socket cannot be bound.
+///
+/// # Panics
+///
+/// Panics if `async-io` cannot start its thread, which it does with the process's first socket.
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. Dropping the future releases the port, and no node has started.
 pub async fn join<B>(
     addresses: Addresses,
     configure: impl FnOnce(NodeConfig<NodeId, PostcardCodec>) -> NodeConfig<NodeId, PostcardCodec, B>,

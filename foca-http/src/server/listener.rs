@@ -18,6 +18,11 @@ pub trait Listener: Send + Sync {
     type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;
 
     /// Accepts the next connection.
+    ///
+    /// # Cancel safety
+    ///
+    /// The implementations for tokio's listeners are cancel safe. Yours need not be, because
+    /// [`serve`](crate::serve) drops this future only together with the listener.
     fn accept(&self) -> impl Future<Output = io::Result<Self::Stream>> + Send;
 }
 

@@ -82,6 +82,11 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 ///     Ok(())
 /// }
 /// ```
+///
+/// # Cancel safety
+///
+/// The future never completes. Dropping it closes the listener and all connections, even those in
+/// the middle of a response.
 pub async fn serve<L, S>(listener: L, service: S, limits: Limits, rejections: Rejections)
 where
     L: Listener,

@@ -223,8 +223,7 @@ impl Addresses {
         Ok(addr)
     }
 
-    /// Returns the address to advertise for a socket bound to `bound`. Works on any executor, and
-    /// is cancel safe.
+    /// Returns the address to advertise for a socket bound to `bound`. Works on any executor.
     ///
     /// For a wildcard without [`advertise`](Self::advertise), it is the source address of the
     /// routes to the seeds. While no seed resolves, this logs a warning, and uses the host's only
@@ -239,6 +238,11 @@ impl Addresses {
     ///
     /// Fails like [`check`](Self::check), if several addresses qualify, or after the
     /// [`route_timeout`](Self::route_timeout).
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. A name lookup that has started finishes on its own thread, and
+    /// its result is discarded.
     pub async fn advertised(&self, bound: SocketAddr) -> Result<SocketAddr, AddressError> {
         let advertised = match self.check(bound)? {
             Some(addr) => addr,

@@ -80,6 +80,11 @@ impl<I> Events<I> {
     }
 
     /// Waits for the next event. Returns `None` when the stream has ended.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe, and so is the [`Stream`]: no event is lost if the future is
+    /// dropped.
     pub async fn next(&mut self) -> Option<Event<I>> {
         std::future::poll_fn(|cx| self.0.poll(cx, EventQueue::next)).await
     }

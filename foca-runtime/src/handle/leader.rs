@@ -114,11 +114,15 @@ where
     }
 
     /// Waits until the [`leader`](Self::leader) or [`leadership`](Self::leadership) has changed
-    /// since this method last returned. Both start as `None`. Cancel safe.
+    /// since this method last returned. Both start as `None`.
     ///
     /// # Errors
     ///
     /// Fails once the driver has stopped and the loss of the leader has been reported.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. If the future is dropped, the next call reports the change.
     pub async fn changed(&mut self) -> Result<(), Ended> {
         let seen = self.wait_for(|(leader, leadership)| {
             let current = (leader.map(|leader| leader.id), leadership);
@@ -128,11 +132,15 @@ where
         Ok(())
     }
 
-    /// Waits until this node is the leader, returning immediately if it already is. Cancel safe.
+    /// Waits until this node is the leader, returning immediately if it already is.
     ///
     /// # Errors
     ///
     /// Fails if the driver stops first.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The node stays a candidate if the future is dropped.
     pub async fn elected(&mut self) -> Result<Leadership, Ended> {
         self.wait_for(|(_, leadership)| leadership).await
     }

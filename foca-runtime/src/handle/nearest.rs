@@ -24,7 +24,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// It waits only while a process is measured for the first time, and at most one and a half
     /// probe periods. With `lan` that suffices for about 100 members; further ones are measured in
-    /// the background. Otherwise it returns at once, so call it for every request. Cancel safe.
+    /// the background. Otherwise it returns at once, so call it for every request.
     ///
     /// ```
     /// use foca_runtime::{Handle, Ring};
@@ -35,6 +35,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///     }
     /// }
     /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Measurements that have started continue if the future is
+    /// dropped.
     #[doc(alias("coordinates", "latency"))]
     pub fn nearest<M: Borrow<MemberView<I>>>(
         &self,

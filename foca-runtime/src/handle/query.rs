@@ -44,8 +44,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// # Errors
     ///
-    /// See [`QueryError`]. A query that cannot be sent fails without a delay, after one yield to the
-    /// executor. So sleep between attempts, or a retry loop keeps a core busy.
+    /// See [`QueryError`]. A query that cannot be sent fails without a delay, after one yield to
+    /// the executor. So sleep between attempts, or a retry loop keeps a core busy.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is not cancel safe. Dropping the future ends the retransmissions and discards
+    /// the response, but the member may still handle the query. Repeat only idempotent queries.
     pub async fn query(
         &self,
         member: &I,
@@ -158,7 +163,12 @@ pub struct Queries<
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
-    /// Waits for the next query. Returns `None` once the driver has stopped. Cancel safe.
+    /// Waits for the next query. Returns `None` once the driver has stopped.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe, and so is the [`Stream`]: no query is lost if the future is
+    /// dropped. Dropping the last stream declines the queries that are still queued.
     pub async fn next(&mut self) -> Option<Query<I, C, B>> {
         poll_fn(|cx| self.poll(cx)).await
     }

@@ -121,6 +121,10 @@ pub(super) fn run_with<T: Testbed>(
 /// # Panics
 ///
 /// Panics after the [`PATIENCE`] timeout.
+///
+/// # Cancel safety
+///
+/// This function is cancel safe.
 pub async fn within(testbed: &impl Testbed, what: &str, mut check: impl FnMut() -> bool) {
     let start = Instant::now();
     while !check() {
@@ -137,6 +141,10 @@ pub async fn within(testbed: &impl Testbed, what: &str, mut check: impl FnMut() 
 /// # Panics
 ///
 /// Panics after the [`PATIENCE`] timeout.
+///
+/// # Cancel safety
+///
+/// This function is cancel safe: no event is lost if the future is dropped.
 pub async fn next_event(shell: &impl Shell, member: &Running, what: &str) -> Option<Event<NodeId>> {
     with_timeout(shell, member.handle.events().next(), what).await
 }

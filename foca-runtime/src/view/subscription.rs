@@ -77,7 +77,12 @@ impl<I: Addressable> Updates<I> {
     }
 
     /// Waits for the next update. The first is available immediately. Returns `None` once the
-    /// driver has stopped and all changes were reported. Cancel safe.
+    /// driver has stopped and all changes were reported.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe, and so is the [`Stream`]: no change is lost if the future is
+    /// dropped.
     pub async fn next(&mut self) -> Option<Update<I>> {
         poll_fn(|cx| self.poll(cx)).await
     }
