@@ -9,6 +9,7 @@ static ALLOCATOR: support::counting::Counting = support::counting::Counting;
 
 mod anti_entropy;
 mod config;
+mod defaults;
 mod detector;
 mod determinism;
 mod events;

@@ -5,8 +5,9 @@ use std::net::{SocketAddr, UdpSocket};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime_smol::io::{Instant, Io as _};
-use foca_runtime_smol::{Addresses, bind, join};
+use foca_runtime_smol::io::{Instant, Io as _, TimeSource as _};
+use foca_runtime_smol::tcp::{self, Limits, Tcp};
+use foca_runtime_smol::{Addresses, SmolNetwork, SmolTime, bind, join};
 
 fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
@@ -77,4 +78,31 @@ fn join_starts_a_member_in_one_call() {
         first.stop();
         second.stop();
     });
+}
+
+#[test]
+fn debug_shows_the_bound_address() {
+    let udp = bind(loopback()).expect("a free port");
+    let listener = tcp::listen(loopback()).expect("a free port");
+    let tcp_addr = listener.local_addr().expect("a bound socket");
+    let tcp = Tcp::new(
+        SmolNetwork::new(listener).expect("a reactor"),
+        Limits::default(),
+    );
+    for (text, addr) in [
+        (
+            format!("{udp:?}"),
+            udp.local_addr().expect("a bound socket"),
+        ),
+        (format!("{tcp:?}"), tcp_addr),
+    ] {
+        assert!(text.contains(&addr.to_string()), "{text}");
+    }
+}
+
+#[test]
+fn default_clock_starts_at_its_creation() {
+    let before = std::time::Instant::now();
+    let now = SmolTime::default().now();
+    assert!(now <= Instant::ZERO + before.elapsed());
 }

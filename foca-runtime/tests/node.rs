@@ -1,16 +1,20 @@
 //! Tests of the sans-I/O `Node` in virtual time.
 
+use std::error::Error;
+use std::fmt::Debug;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core_support::salted;
 use foca_runtime::crypto::CheckedEnvelope;
-use foca_runtime::error::StartError;
-use foca_runtime::io::Instant;
+use foca_runtime::error::{IdentityError, LeaveError, MetaError, SecretError, StartError};
+use foca_runtime::io::{Clock, Instant};
 use foca_runtime::limits::ADDRS_PER_NAME_MAX;
 use foca_runtime::protocol::{Member, Node, Reject};
-use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec, Status};
+use foca_runtime::{
+    Addresses, Config, NodeConfig, NodeId, Peer as _, PostcardCodec, QueryError, Status,
+};
 use foca_runtime_support::log::Log;
 
 type PlainNode = Node<NodeId, PostcardCodec>;
@@ -291,5 +295,129 @@ fn direct_responses_count_although_round_trips_are_not_taken() {
             }
         }
         assert_eq!(log.text().matches("only through relays").count(), warnings);
+    }
+}
+
+#[test]
+fn source_of_a_datagram_is_checked_only_if_it_is_authenticated() {
+    let (_, announce) = serve(&mut node(1, &[0]), Instant::ZERO).remove(0);
+    let (mut receiver, now) = (node(0, &[]), Instant::ZERO);
+    let results = [
+        receiver.handle_authenticated_datagram(now, addr(2), &announce),
+        receiver.handle_authenticated_datagram(now, addr(1), &announce),
+        receiver.handle_datagram_from(now, addr(2), &announce),
+    ];
+    assert_eq!(results, [Err(Reject::WrongSender), Ok(()), Ok(())]);
+
+    let log = Log::begin();
+    let result = node(0, &[]).handle_datagram_from(now, addr(3), b"x");
+    assert_eq!(result, Err(Reject::TooShort));
+    assert!(log.text().contains("from 10.0.0.1:7003"), "{}", log.text());
+}
+
+#[test]
+fn typed_metadata_is_set_unless_it_is_too_long() {
+    let mut node = node(0, &[]);
+    assert_eq!(node.set_meta(Instant::ZERO, "db1"), Ok(()));
+    let too_long = "x".repeat(100_000);
+    assert_eq!(
+        node.set_meta(Instant::ZERO, &too_long),
+        Err(MetaError::TooLong)
+    );
+    let value = node.meta_bytes(&node.identity().peer_addr());
+    assert!(value.expect("a value").ends_with(b"db1"));
+}
+
+#[test]
+fn debug_shows_addresses_but_no_secret() {
+    let id = NodeId::new(addr(0), 1);
+    let key = "7".repeat(32) + &"0123456789abcdef".repeat(2);
+    let config = || {
+        NodeConfig::new(id, PostcardCodec)
+            .seeds([addr(1)])
+            .secret(&*key)
+    };
+    let addresses = Addresses::new().seeds(["10.0.0.1:7001"]).expect("a seed");
+    let node = Node::new(config(), Instant::ZERO).expect("a valid configuration");
+    let now = Instant::from_micros(7);
+    let objects: [(&dyn Debug, String); 5] = [
+        (&config(), format!("NodeConfig {{ identity: {id:?}, ")),
+        (&config(), "seeds: [10.0.0.1:7001]".to_owned()),
+        (&addresses, "10.0.0.1:7001".to_owned()),
+        (
+            &node,
+            format!("Node {{ identity: {id:?}, status: Alone, .. }}"),
+        ),
+        (&Clock::new(move || now), format!("Clock({now:?})")),
+    ];
+    for (object, expected) in objects {
+        let text = format!("{object:?}");
+        assert!(text.contains(&expected) && !text.contains(&key), "{text}");
+    }
+}
+
+/// `main` prints the error that it returns with `Debug`.
+#[test]
+fn errors_explain_themselves_with_display_and_debug() {
+    let start = |change: fn(NodeConfig<NodeId, PostcardCodec>) -> NodeConfig<_, _>| {
+        let config = change(NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec));
+        Node::new(config, Instant::ZERO).expect_err("an invalid configuration")
+    };
+    let family = StartError::Family {
+        addr: addr(0),
+        bound: "[::1]:7000".parse().expect("an address"),
+    };
+    let failed = QueryError::Failed {
+        code: 3,
+        text: b"no\x1b[2J disk\n".to_vec(),
+    };
+    let no_digit = SecretError::NoDigit {
+        char: 'g',
+        place: 9,
+    };
+    let twice =
+        |config: NodeConfig<_, _>| config.secret(format!("{0}\n{0}", "0123456789abcdef".repeat(4)));
+    let errors: [(&dyn Error, &str); 19] = [
+        (
+            &start(|config| config.events_max(0)),
+            "events_max must be at least 1",
+        ),
+        (
+            &start(|config| config.seed_period(Duration::ZERO)),
+            "seed_period must not be zero",
+        ),
+        (
+            &start(|config| config.secret("short")),
+            "at least 12 characters",
+        ),
+        (&start(twice), "two lines have the same secret"),
+        (
+            &start(|config| config.name("x".repeat(100_000))),
+            &MetaError::TooLong.to_string(),
+        ),
+        (
+            &family,
+            "bound to [::1]:7000 does not receive what is sent to 10.0.0.1:7000",
+        ),
+        (
+            &StartError::Unreachable(addr(0)),
+            "cannot send to 10.0.0.1:7000",
+        ),
+        (&StartError::Randomness, "random source failed"),
+        (&no_digit, "character 9 of this one is 'g'"),
+        (&SecretError::Missing, "only be set with a secret"),
+        (&SecretError::Envelope, "custom envelope"),
+        (&SecretError::Randomness, "random source failed"),
+        (&SecretError::Memory, "use a random key"),
+        (&IdentityError::DoesNotFit, "raise datagram_bytes_max"),
+        (&LeaveError::NotSent, "could not be sent to any peer"),
+        (&failed, r"failed with code 3: no\u{1b}[2J disk"),
+        (&QueryError::Busy, "may have been handled"),
+        (&QueryError::Stopped, "may have been sent"),
+        (&QueryError::NeedsNative, "require Wire::Native"),
+    ];
+    for (error, expected) in errors {
+        assert!(error.to_string().contains(expected), "{error}");
+        assert_eq!(format!("{error:?}"), error.to_string());
     }
 }

@@ -3,6 +3,7 @@
 mod anti_entropy;
 mod bandwidth;
 mod compat;
+mod debug;
 mod event_load;
 mod fragmentation;
 mod generations;

@@ -68,6 +68,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn foreign_address_is_explained() {
+        let addr = SocketAddr::from(([192, 0, 2, 1], 7_000));
+        let error = explain(addr, &ErrorKind::AddrNotAvailable.into());
+        let text = error.to_string();
+        assert_eq!(error.kind(), ErrorKind::AddrNotAvailable);
+        assert!(
+            text.starts_with("cannot bind to 192.0.2.1:7000: "),
+            "{text}"
+        );
+        assert!(text.contains("bind to a wildcard address"), "{text}");
+    }
+
+    #[test]
     fn bind_errors_name_address_and_remedy() {
         let taken = bind_udp(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
         let addr = taken.local_addr().expect("a bound socket");

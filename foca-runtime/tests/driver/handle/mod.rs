@@ -1,9 +1,11 @@
 //! Commands, events and views of a `Handle`.
 
 mod commands;
+mod compat;
 mod debug;
 mod departed;
 mod events;
 mod getters;
 mod roster;
+mod streams;
 mod watching;
