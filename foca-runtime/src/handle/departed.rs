@@ -83,7 +83,8 @@ where
     ///
     /// It stays until it returns or the rest of
     /// [`retain_departed`](crate::NodeConfig::retain_departed) has passed. Returns `false` if the
-    /// member is active, its retention time is over, or its tags are too large.
+    /// member is active, a peer has its address, its retention time is over, or its tags are too
+    /// large.
     ///
     /// ```
     /// use foca_runtime::{Handle, NodeId, State, View};
@@ -100,13 +101,19 @@ where
         since: SystemTime,
         tags: impl IntoIterator<Item = (K, V)>,
     ) -> bool {
-        let (Some(value), None) = (encode(tags), self.view().get(gone.addr())) else {
+        let Some(value) = encode(tags) else {
             return false;
         };
+        let view = self.view();
         let ago = since.elapsed().unwrap_or_default();
         self.shared().command(|state, now| {
             let member = MemberView::new(gone.clone(), State::Down, false);
             let member = member.with_meta(Some(&value), state.engine.node.meta_decoder());
+            // This node may have restarted at the address of a member with another name.
+            let active = view.get(gone.addr());
+            if active.is_some_and(|active| !active.is_me || active.continues(&member)) {
+                return false;
+            }
             let publisher = state.engine.publisher_mut();
             publisher
                 .is_some_and(|publisher| publisher.departed.add(now, member.with_since(since), ago))

@@ -372,6 +372,28 @@ fn unnamed_member_is_never_missing() {
     assert_eq!(first.handle.outages(), []);
 }
 
+#[test]
+fn failure_at_the_own_address_is_restored_only_for_another_name() {
+    let net = Net::new();
+    let mut first = start_named(&net, 0, AFTER, "db0");
+    let mut second = start_named(&net, 1, AFTER, "db1");
+    net.run(&mut [&mut first, &mut second], 5 * SECOND);
+    for (n, name, is_restored) in [
+        (0, "db0", false),
+        (0, "", false),
+        (1, "old", false),
+        (0, "web", true),
+    ] {
+        let id = NodeId::new(Net::addr(n), BEFORE);
+        let restored = first
+            .handle
+            .remember(&id, SystemTime::now(), [("name", name)]);
+        assert_eq!(restored, is_restored, "{name}");
+    }
+    net.run(&mut [&mut first, &mut second], 5 * SECOND);
+    assert_eq!(down(&first), ["web"]);
+}
+
 /// Restarts the `n`th member `seconds` after the outage, with what an agent would save.
 fn restart_with_state(net: &Net, member: Member, n: u16, seconds: u64) -> Member {
     let (view, outages) = (member.handle.view(), member.handle.outages());
