@@ -51,7 +51,11 @@ impl Cluster {
     }
 
     fn add(&self, configure: impl FnOnce(Config) -> Config) -> Handle {
-        let addrs = Addresses::new().bind("127.0.0.1:0").expect("an address");
+        self.add_at("127.0.0.1:0", configure)
+    }
+
+    fn add_at(&self, addr: &str, configure: impl FnOnce(Config) -> Config) -> Handle {
+        let addrs = Addresses::new().bind(addr).expect("an address");
         let addrs = addrs.transports(self.transports);
         let joining = join(addrs, |config| configure(config.seeds([self.agent.addr])));
         let (node, _) = self.runtime.block_on(joining).expect("a node");
@@ -168,6 +172,31 @@ fn custom_envelope_and_agent_without_a_full_report_fail_the_check() {
     assert!(code == 1 && error.ends_with(problems), "{error}");
     assert!(text.contains("app  accepts plaintext"), "{text}");
     assert!(text.contains("custom  it has a custom envelope"), "{text}");
+}
+
+#[test]
+fn application_at_the_address_of_a_failed_member_has_its_own_row() {
+    let agents = TestCluster::new("keys-reuse");
+    let cluster = Cluster::new(&agents, Transports::Udp, &[]);
+    let (mut web, _) = agents.start("web", &["-a", &cluster.agent.addr.to_string()]);
+    let addr = web.addr.to_string();
+    let wait_for = |event: &str, name: &str| {
+        let line = format!("member {event} {addr} ({name})");
+        cluster.agent.wait_for_line(&line);
+    };
+    wait_for("up", "web");
+    web.kill();
+    wait_for("down", "web");
+    let _app = cluster.add_at(&addr, |config| config.cluster("keys-reuse").name("app"));
+    wait_for("up", "app");
+
+    let (code, text, error) = cli_output(&cluster.socket, "keys");
+    assert!(text.contains("app  accepts plaintext"), "{text}");
+    assert_eq!(text.matches("web  down").count(), 1, "{text}");
+    assert!(
+        code == 1 && error.ends_with("(listed on agent)\n"),
+        "{error}"
+    );
 }
 
 #[test]
