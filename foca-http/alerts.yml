@@ -44,7 +44,7 @@ groups:
     labels: {severity: critical, addr: '{{ $labels.member_addr }}'}
     annotations:
       summary: '{{ with $labels.member_name }}{{ . }}, {{ end }}{{ $labels.member_addr }} is down'
-      description: 'Run `foca-agent info` on that host. If it is retired, run `foca-agent forget` with its address on another.'
+      description: 'Run `foca-agent info` on that host. If it is retired, run `foca-agent forget` with its name on another. Give its address only if it has no name.'
   # Nodes disagree about the membership. In a rollout they do so too, but their views keep changing.
   # Only recent samples count, because that of a removed target can stay for five minutes. So each change looks like a
   # split for up to 75 s. A view must be a minute older than that, or two changes, as in a reboot, would look like one long split.
@@ -85,7 +85,7 @@ groups:
     labels: {severity: warning, name: '{{ $labels.member_name }}', addr: '{{ $labels.member_addr }}'}
     annotations:
       summary: '{{ $labels.member_name }}, {{ $labels.member_addr }} left and did not return'
-      description: 'Run `systemctl status foca-agent` on that host. If it is retired, run `foca-agent forget` with its address on another.'
+      description: 'Run `systemctl status foca-agent` on that host. If it is retired, run `foca-agent forget` with its name on another.'
   # One alert for the cluster, because both ends name each other, and one firewall blocks many links.
   - alert: LinkBlocked
     expr: count by (cluster, exported_cluster) (foca_view_hash and on (job, instance) foca_member_relayed)

@@ -74,7 +74,8 @@ impl Removal {
 }
 
 /// Hint appended to the error when a forget request names an unknown member.
-const FORGET_BY_ADDRESS_HINT: &str = "; if peers still list it, run `foca-agent forget IP:PORT`";
+const UNKNOWN_MEMBER_HINT: &str = "; if a peer still lists it, run this command there, or run \
+    `foca-agent forget IP:PORT` unless another member has had that address since";
 
 pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
     let request: EventRequest = parse_body(body)?;
@@ -160,7 +161,7 @@ fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
             members: Vec::new(),
         }),
         ([], Err(_)) => Err(unknown_member(
-            unknown_name(&selector) + FORGET_BY_ADDRESS_HINT,
+            unknown_name(&selector) + UNKNOWN_MEMBER_HINT,
         )),
         (several, _) => {
             let labels: Vec<String> = several
