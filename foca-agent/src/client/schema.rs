@@ -51,11 +51,17 @@ pub(crate) struct MemberCounts {
     pub(crate) left: u64,
 }
 
-/// An event handler and the exit code of its most recent run.
+/// An event handler, its totals, and the exit code of its most recent run.
 #[derive(Deserialize)]
 pub(crate) struct HandlerStatus {
     pub(crate) on: String,
     pub(crate) run: String,
+    #[serde(default)]
+    pub(crate) runs: u64,
+    #[serde(default)]
+    pub(crate) failed: u64,
+    #[serde(default)]
+    pub(crate) dropped: u64,
     pub(crate) code: Option<i32>,
     #[serde(default)]
     pub(crate) timed_out: bool,

@@ -78,7 +78,7 @@ fn describe(info: &Info, now: f64) -> String {
     let election = election.map_or_else(String::new, describe_election);
     let network = describe_network(info);
     let handlers = info.handlers.iter().flatten();
-    let handlers: String = handlers.filter_map(describe_handler).collect();
+    let handlers: String = handlers.map(describe_handler).collect();
     let faults = info.faults.iter().chain(&info.agent_faults);
     let faults: String = faults
         .map(|fault| format!("fault: {}\n", replace_controls(&fault.message, &[])))
@@ -122,20 +122,34 @@ fn describe_network(info: &Info) -> String {
     lines
 }
 
-/// Returns a line that reports the handler's most recent run if that failed.
-fn describe_handler(handler: &HandlerStatus) -> Option<String> {
-    let HandlerStatus { on, run, .. } = handler;
-    if handler.timed_out {
-        return Some(format!("handler {on}={run} timed out last time\n"));
+/// Returns a line each for the handler's failed runs, its dropped events, and its most recent run
+/// if that failed.
+fn describe_handler(handler: &HandlerStatus) -> String {
+    let name = format!("handler {}={}", handler.on, handler.run);
+    let mut lines = String::new();
+    if handler.failed > 0 {
+        lines += &format!(
+            "{name} failed in {} of {} runs\n",
+            handler.failed, handler.runs
+        );
     }
-    let code = handler.code.filter(|code| *code != 0)?;
-    Some(format!(
-        "handler {on}={run} failed last time, with exit code {code}\n"
-    ))
+    match handler.dropped {
+        0 => {}
+        1 => lines += &format!("{name} dropped 1 event\n"),
+        count => lines += &format!("{name} dropped {count} events\n"),
+    }
+    if handler.timed_out {
+        lines += &format!("{name} timed out last time\n");
+    } else if let Some(code) = handler.code.filter(|code| *code != 0) {
+        lines += &format!("{name} failed last time, with exit code {code}\n");
+    }
+    lines
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
     #[test]
@@ -151,6 +165,49 @@ mod tests {
         let alone = "ready, but alone: this is the first member or it is isolated; no response yet from 10.0.0.2:7946";
         assert_eq!(ready(r#""unanswered":"10.0.0.2:7946","#), alone);
         assert!(ready("").starts_with("ready; the member list has not matched"));
+    }
+
+    #[test]
+    fn cause_of_each_local_alert_is_shown() {
+        let handler = |runs, failed, dropped| {
+            json!({"handlers": [{"on": "user", "run": "deploy", "code": 0,
+                "runs": runs, "failed": failed, "dropped": dropped}]})
+        };
+        let fault = json!([{"kind": "reload", "message": "no such file"}]);
+        let election = json!({"name": "jobs", "quorum": 2, "leader": null, "leading": false});
+        for (fields, expected) in [
+            (handler(5, 0, 0), ""),
+            (
+                handler(5, 4, 0),
+                "handler user=deploy failed in 4 of 5 runs\n",
+            ),
+            (handler(5, 0, 3), "handler user=deploy dropped 3 events\n"),
+            (
+                handler(9, 1, 1),
+                "handler user=deploy failed in 1 of 9 runs\nhandler user=deploy dropped 1 event\n",
+            ),
+            (
+                json!({"election": election}),
+                "election jobs, quorum 2: no leader\n",
+            ),
+            (
+                json!({"relayed": [{"addr": "10.0.0.2:7946", "name": "db2"}]}),
+                "direct probes fail, and only relays reach: db2\n",
+            ),
+            (json!({"stalled": 5}), "this process stalled 5 times\n"),
+            (json!({"faults": fault}), "fault: no such file\n"),
+            (json!({"agent_faults": fault}), "fault: no such file\n"),
+        ] {
+            let mut info = json!({"addr": "10.0.0.1:7946", "name": "db1", "cluster": "",
+                "version": "0.1.9", "started": 0, "view": "0", "stalled": 0,
+                "members": {"alive": 2, "suspect": 0, "down": 0, "left": 0}});
+            let text = |info: &Value| describe(&parse(&info.to_string()).expect("valid"), 9.0);
+            let healthy = text(&info);
+            for (key, value) in fields.as_object().expect("an object") {
+                info[key] = value.clone();
+            }
+            assert_eq!(text(&info), healthy + expected);
+        }
     }
 
     #[test]

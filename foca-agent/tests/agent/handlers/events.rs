@@ -219,7 +219,8 @@ fn handlers_receive_events_and_respond_to_queries() {
         (lines.iter().all(is_right) && ends(0, " v2") && ends(1, " v3")).then_some(())
     });
     let (_, shown) = cli(&a_socket, "info");
-    let failed = "handler query=echo not me; exit 3 failed last time, with exit code 3\n";
+    let failed = "handler query=echo not me; exit 3 failed last time, with exit code 3\n\
+        handler query:long=yes | head -n 2000; exit $(cat) failed in 1 of 2 runs\n";
     assert!(shown.ends_with(failed), "{shown}");
     let info = a.wait_until(TIMEOUT, "both runs are counted", || {
         let info: Value = serde_json::from_str(&cli(&a_socket, "info --json").1).expect("JSON");
