@@ -1,10 +1,13 @@
 //! Aggregation of the probe failures that each member reports.
+//!
+//! Reports name only addresses, so a failure counts for the latest member at its address. Failures
+//! from before that member took the address are left out.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::client::schema::MemberRef;
+use crate::client::schema::{Member, MemberRef};
 use crate::peer_api::status::{Status, UnresponsivePeer};
 
 /// Age in seconds below which a probe failure counts as recent.
@@ -14,10 +17,12 @@ pub(crate) const HOUR: u64 = 3_600;
 pub(crate) struct FailureReports {
     /// The status that each member reported, by address.
     pub(crate) statuses: BTreeMap<String, Status>,
-    /// Member names, by address.
-    pub(crate) names: BTreeMap<String, String>,
+    /// The name of the latest member at each address.
+    names: BTreeMap<String, String>,
+    /// When each reused address last changed hands, in seconds since the Unix epoch.
+    reused: BTreeMap<String, f64>,
     /// Uptime in seconds of each alive member, by address.
-    pub(crate) uptimes: BTreeMap<String, u64>,
+    uptimes: BTreeMap<String, u64>,
 }
 
 /// The failed probes between `member` and the member being diagnosed, in one direction.
@@ -30,6 +35,44 @@ pub(crate) struct ProbeFailure {
 }
 
 impl FailureReports {
+    /// Records an `up` event of the history. Call it for the oldest first.
+    pub(crate) fn add_arrival(&mut self, member: &MemberRef, time: f64) {
+        let addr = &member.addr;
+        if self.names.contains_key(addr) && !self.member_ref(addr).is_same_member(member) {
+            self.reused.insert(addr.clone(), time);
+        }
+        self.names.insert(addr.clone(), member.name.clone());
+    }
+
+    /// Records the current member list. Call it after adding the history.
+    pub(crate) fn add_members(&mut self, members: &[Member], now: f64) {
+        // An address can have an active member and several departed ones, which come oldest first.
+        for member in members.iter().rev() {
+            let addr = &member.addr;
+            let is_active = matches!(&*member.state, "alive" | "suspect");
+            if is_active || !self.names.contains_key(addr) {
+                self.names.insert(addr.clone(), member.name.clone());
+            }
+            if member.state == "alive" {
+                let uptime = (now as u64).saturating_sub(member.generation / 1_000);
+                self.uptimes.insert(addr.clone(), uptime);
+            }
+        }
+    }
+
+    /// Removes the failures that may concern an earlier member at their address. `queried` is when
+    /// the statuses were requested.
+    pub(crate) fn remove_inherited(&mut self, queried: f64) {
+        for status in self.statuses.values_mut() {
+            status.silent.retain(|silent| {
+                // `ago` is rounded down.
+                let earliest = queried - silent.ago as f64 - 1.0;
+                let reused = self.reused.get(&silent.addr.to_string());
+                reused.is_none_or(|reused| *reused < earliest)
+            });
+        }
+    }
+
     /// Returns the members whose probes of `addr` went unanswered, most recent failure first.
     pub(crate) fn to(&self, addr: &str) -> Vec<ProbeFailure> {
         let mut failures: Vec<ProbeFailure> = self
@@ -81,7 +124,8 @@ impl FailureReports {
         }
     }
 
-    fn member_ref(&self, addr: &str) -> MemberRef {
+    /// Returns the latest member at `addr`.
+    pub(crate) fn member_ref(&self, addr: &str) -> MemberRef {
         MemberRef {
             addr: addr.to_owned(),
             name: self.names.get(addr).cloned().unwrap_or_default(),
@@ -92,6 +136,29 @@ impl FailureReports {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_change_of_member_hides_earlier_failures() {
+        let addr = "10.0.0.2:7946";
+        for (names, ago, is_kept) in [
+            (["web", "cache"], 60, false),
+            (["web", "cache"], 40, true),
+            (["web", ""], 60, false),
+            (["web", "web"], 60, true),
+            (["", ""], 60, true),
+        ] {
+            let mut reports = FailureReports::default();
+            for (name, time) in names.into_iter().zip([0.0, 50.0]) {
+                let (addr, name) = (addr.to_owned(), name.to_owned());
+                reports.add_arrival(&MemberRef { addr, name }, time);
+            }
+            let status = format!(r#"{{"silent":[["{addr}",1,{ago}]]}}"#);
+            let status = serde_json::from_str(&status).expect("valid");
+            reports.statuses.insert("10.0.0.1:7946".to_owned(), status);
+            reports.remove_inherited(100.0);
+            assert_eq!(reports.to(addr).len(), usize::from(is_kept), "{names:?}");
+        }
+    }
 
     #[test]
     fn finds_the_faulty_member() {

@@ -89,6 +89,13 @@ pub(crate) struct Member {
 }
 
 impl Member {
+    pub(crate) fn to_ref(&self) -> MemberRef {
+        MemberRef {
+            addr: self.addr.clone(),
+            name: self.name.clone(),
+        }
+    }
+
     pub(crate) fn iter_tags(&self) -> impl Iterator<Item = (&str, &str)> {
         self.tags.iter().map(|(key, value)| (&**key, &**value))
     }

@@ -9,11 +9,11 @@ use crate::client::connection::Agent;
 use crate::client::format::{tags, times};
 use crate::client::probe_failures::{FailureReports, HOUR, ProbeFailure};
 use crate::client::responses::Query;
-use crate::client::schema::Member;
+use crate::client::schema::{Member, MemberRef};
 use crate::commands::log;
 use crate::commands::ping::STATUS_TIMEOUT;
 use crate::peer_api::status::{STATUS, Status};
-use crate::util::member_names::{called, few, is_name_of, unknown_name};
+use crate::util::member_names::{few, is_name_of, printable, unknown_name, with_name};
 use crate::util::time::{age, now};
 
 /// Events that indicate a problem with a member, as pairs of event name and display label.
@@ -49,56 +49,61 @@ pub(crate) struct Diagnosis {
 
 pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> {
     let member = find_unique(agent.all_members()?, word)?;
-    let addr = member.addr.clone();
-    let mut reports = FailureReports::default();
-    let unknown = collect_statuses(agent, &addr, &mut reports.statuses)?;
-    let last_hour = last_hour(agent, &addr)?;
-    let started = agent.info()?.started;
+    let subject = member.to_ref();
+    let addr = &subject.addr;
 
+    let mut reports = FailureReports::default();
+    let queried = now();
+    let unknown = collect_statuses(agent, addr, &mut reports.statuses)?;
     // Fetch the list again, because members may have departed during the query.
     let members = agent.all_members()?;
-    for member in &members {
-        let addr = &member.addr;
-        reports.names.insert(addr.clone(), member.name.clone());
-        if member.state == "alive" {
-            let uptime = (now() as u64).saturating_sub(member.generation / 1_000);
-            reports.uptimes.insert(addr.clone(), uptime);
-        }
-    }
+    let last_hour = read_history(agent, &subject, &members, &mut reports)?;
+    reports.add_members(&members, now());
+    reports.remove_inherited(queried);
 
     // Match the address too, because the member may have rejoined at another one.
-    let member = members
-        .into_iter()
-        .find(|other| other.addr == addr && other.name == member.name)
-        .unwrap_or(member);
+    let listed = members.into_iter().find(|other| other.to_ref() == subject);
+    let mut diagnosis = Diagnosis {
+        member: listed.unwrap_or(member),
+        agent_started: agent.info()?.started,
+        last_hour,
+        no_answer_to: Vec::new(),
+        no_answer_from: Vec::new(),
+        stalls: None,
+        look_at: BTreeMap::new(),
+        unknown,
+    };
+    // The reports from and about a reused address are those of the successor.
+    if !reports.member_ref(addr).is_same_member(&subject) {
+        return Ok(diagnosis);
+    }
+    diagnosis.no_answer_to = reports.to(addr);
+    diagnosis.no_answer_from = reports.from(addr);
+    diagnosis.stalls = reports.statuses.get(addr).map(|status| status.stalls);
 
     // A peer that alone fails to reach other members too is more likely the one at fault.
-    let no_answer_to = reports.to(&addr);
-    let look_at = no_answer_to.iter().filter_map(|failure| {
+    let look_at = diagnosis.no_answer_to.iter().filter_map(|failure| {
         let mut others = reports.unreachable_only_from(&failure.member.addr);
-        others.retain(|name| name != called(&member.name, &member.addr));
+        others.retain(|name| name != subject.label());
         (!others.is_empty()).then(|| (failure.member.label().to_owned(), others))
     });
-
-    Ok(Diagnosis {
-        agent_started: started,
-        last_hour,
-        no_answer_from: reports.from(&addr),
-        stalls: reports.statuses.get(&addr).map(|status| status.stalls),
-        look_at: look_at.collect(),
-        no_answer_to,
-        member,
-        unknown,
-    })
+    diagnosis.look_at = look_at.collect();
+    Ok(diagnosis)
 }
 
 fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> {
     members.retain(|member| is_name_of(word, &member.name, &member.addr));
-    let addrs: Vec<&str> = members.iter().map(|member| &*member.addr).collect();
-    let message = if addrs.is_empty() {
-        unknown_name(word)
-    } else {
-        format!("several members are called {word}: {}", addrs.join(", "))
+    // Only its address can select a member without a name, even if a departed one shares it.
+    if members.iter().any(|member| member.to_ref().label() == word) {
+        members.retain(|member| member.to_ref().label() == word);
+    }
+
+    let labels = members
+        .iter()
+        .map(|member| with_name(&member.addr, &printable(&member.name)));
+    let message = match &labels.collect::<Vec<_>>()[..] {
+        [] => unknown_name(word),
+        labels => format!("several members are called {word}: {}", labels.join(", ")),
     };
     match (members.pop(), &members[..]) {
         (Some(member), []) => Ok(member),
@@ -128,15 +133,34 @@ fn collect_statuses(
     Ok(unknown)
 }
 
-fn last_hour(agent: &Agent, addr: &str) -> Result<BTreeMap<String, u64>, Failure> {
+/// Adds the arrivals in the agent's history to `reports`. Returns the number of problem events of
+/// `subject` in the past hour, by event name.
+fn read_history(
+    agent: &Agent,
+    subject: &MemberRef,
+    members: &[Member],
+    reports: &mut FailureReports,
+) -> Result<BTreeMap<String, u64>, Failure> {
+    // Two listed members can share a name, and then only their addresses tell them apart.
+    let mut duplicates: Vec<_> = members.iter().map(Member::to_ref).collect();
+    duplicates.retain(|other| other.is_same_member(subject) && other.addr != subject.addr);
+
     let mut events = BTreeMap::new();
-    let route = "GET /v1/events?since=3600&follow=false";
-    log::read(agent, route, |_, entry| {
-        let is_problem = |(event, _): &(&str, &str)| *event == entry.event;
-        if let Some(member) = &entry.member
-            && member.addr == addr
-            && PROBLEM_EVENTS.iter().any(is_problem)
-        {
+    let hour_ago = now() - HOUR as f64;
+    let route = format!("GET /v1/events?since={}&follow=false", u32::MAX);
+    log::read(agent, &route, |_, entry| {
+        let Some(member) = &entry.member else {
+            return Ok(());
+        };
+        if entry.event == "up" {
+            reports.add_arrival(member, entry.time);
+        }
+        let is_problem = PROBLEM_EVENTS
+            .iter()
+            .any(|(event, _)| *event == entry.event);
+        let is_own = member.is_same_member(subject)
+            && duplicates.iter().all(|other| other.addr != member.addr);
+        if is_problem && is_own && entry.time >= hour_ago {
             *events.entry(entry.event.clone()).or_default() += 1;
         }
         Ok(())
@@ -210,7 +234,6 @@ fn describe_failure(failure: &ProbeFailure) -> String {
 mod tests {
     use super::*;
     use crate::client::connection::parse;
-    use crate::client::schema::MemberRef;
 
     #[test]
     fn diagnosis_names_the_peer_at_fault() {

@@ -6,6 +6,7 @@ mod embedded;
 mod isolated;
 mod keys;
 mod lead;
+mod moves;
 mod operating;
 mod query;
 mod query_results;
