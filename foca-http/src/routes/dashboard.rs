@@ -8,7 +8,23 @@ use http::{HeaderValue, Response};
 
 use crate::body::{Body, build_response};
 
-const PAGE: &str = include_str!("dashboard.html");
+/// The style and the script are inline, so that one route serves the whole page.
+const PAGE: &str = concat!(
+    r#"<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width">
+<title>Cluster</title>
+<link rel="icon" href="data:,">
+<style>
+"#,
+    include_str!("dashboard.css"),
+    "</style>\n\n",
+    include_str!("dashboard.html"),
+    "\n<script>\n",
+    include_str!("dashboard.js"),
+    "</script>\n",
+);
 
 /// Content security policy that allows only the dashboard's own script and style, identified by
 /// their hashes, and requests to this server.

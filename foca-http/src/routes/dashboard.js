@@ -1,0 +1,733 @@
+'use strict'
+// `poll` copies the node's state into `node`, the URL fragment holds the user's choices, and
+// `render` draws the page from these two.
+
+const MINUTE = 60, HOUR = 3600, DAY = 86400
+const POLL_MS = 2000
+const TIMEOUT_MS = 5000 // Of silence, so that a long response on a slow link still completes.
+const PAGE_ROWS = 25
+const GROUPS_MAX = 12
+const TAG_KEYS_MAX = 100 // Offered for grouping.
+const ROW_TAGS_MAX = 8
+const LANES_MAX = 12
+const LINES_MAX = 100 // Of an event list, and of the members of one burst.
+const EVENTS_MAX = 10000
+const NAMES_MAX = 3 // More members than this are counted instead of named.
+const BURST_SECONDS = MINUTE // Events of one kind within this time are one entry.
+
+// Problems first. `draining` is an alive member with a `drain` tag.
+const STATES = ['down', 'suspect', 'draining', 'left', 'alive']
+// The length of each range of the history, and the distance between the ticks of its axis.
+const RANGES = new Map([
+  ['10m', {text: '10 minutes', seconds: 10 * MINUTE, tick: 3 * MINUTE}],
+  ['1h', {text: 'hour', seconds: HOUR, tick: 15 * MINUTE}],
+  ['24h', {text: '24 hours', seconds: DAY, tick: 6 * HOUR}],
+  ['7d', {text: '7 days', seconds: 7 * DAY, tick: 2 * DAY}],
+])
+
+const node = {
+  info: null,
+  members: [],
+  events: [],
+  lastEventId: '',
+  version: '', // Changes when `members` must be fetched again.
+  failure: '', // Why the latest poll failed.
+}
+
+// ---- Text ----
+
+// Mirrors foca_runtime::text::sanitize_lines. The first group keeps a character with its joiners.
+const UNSAFE = /([^\0-\x9f\ufffd\p{DI}\u2028\u2029][\u200c\u200d\ufe0e\ufe0f]+)|(?![\t\n]|\r\n)[\p{Cc}\p{DI}\u2028\u2029]/gu
+const sanitize = text => text.replace(UNSAFE, (_, kept) => kept ?? '\ufffd')
+const truncate = text => text.replace(/^(.{64}).+/su, '$1…')
+// An address may be a long key. Any socket address is short enough to stay whole.
+const shortAddress = addr => addr.replace(/^(.{10}).{44,}(.{6})$/su, '$1…$2')
+const label = member => member.name ? truncate(member.name) : shortAddress(member.addr)
+const formatTag = ([key, value]) => truncate(`${key}=${value}`)
+const formatCount = new Intl.NumberFormat('en').format
+const formatList = items => new Intl.ListFormat('en').format(items)
+const compareText = new Intl.Collator('en', {numeric: true}).compare
+
+const timeFormat = options => {
+  const {format} = new Intl.DateTimeFormat(undefined, {hourCycle: 'h23', ...options})
+  return time => format(time * 1000)
+}
+const DATE = {month: 'short', day: 'numeric'}, CLOCK = {hour: '2-digit', minute: '2-digit'}
+const formatDate = timeFormat(DATE)
+const formatClock = timeFormat(CLOCK)
+const formatTime = timeFormat({...DATE, ...CLOCK, second: '2-digit'})
+
+function formatDuration(seconds) {
+  const units = [[DAY, 'd'], [HOUR, 'h'], [MINUTE, 'min']]
+  const [size, unit] = units.find(([size]) => seconds >= size) ?? [1, 's']
+  return `${Math.max(0, Math.floor(seconds / size))} ${unit}`
+}
+
+// ---- DOM ----
+
+const $ = id => document.getElementById(id)
+
+// Describes an element for `patch`. Children are descriptions, strings or lists of them, and falsy
+// ones are skipped. The attribute `key` identifies an element whose position may change.
+const h = (tag, attributes, ...children) => ({tag, attributes, children})
+
+// Makes the children of `parent` match the descriptions. Nodes are updated in place, so that focus,
+// selected text and open menus survive. Strings are untrusted, and only ever become text nodes.
+function patch(parent, ...children) {
+  const existing = new Map([...parent.childNodes].map(child => [child.key, child]))
+  const wanted = new Set(children.flat(Infinity).map((child, index) => {
+    if (!child) return null
+    const key = `${child.tag} ${child.attributes?.key ?? index}`
+    const target = existing.get(key) ?? (child.tag ? document.createElement(child.tag) : new Text())
+    existing.delete(key)
+    target.key = key
+    if (child.tag) {
+      patchAttributes(target, child.attributes)
+      patch(target, child.children)
+    } else if (target.data != sanitize(child)) {
+      target.data = sanitize(child)
+    }
+    return target
+  }).filter(Boolean))
+  for (const child of [...parent.childNodes]) if (!wanted.has(child)) child.remove()
+  let next = parent.firstChild
+  for (const child of wanted) {
+    if (child == next) next = next.nextSibling
+    else parent.insertBefore(child, next)
+  }
+}
+
+function patchAttributes(element, attributes) {
+  const previous = element.described ?? {}
+  element.described = attributes
+  for (const name in {...previous, ...attributes}) {
+    const value = attributes[name]
+    if (name == 'key' || value === previous[name]) continue
+    // The content security policy allows styles only through the object model.
+    if (name == 'style') element.style.cssText = value ?? ''
+    else if (name.startsWith('on')) element[name] = value
+    else if (value === undefined) element.removeAttribute(name)
+    else element.setAttribute(name, value)
+  }
+}
+
+function patchSelect(select, options, selected) {
+  patch(select, options.map(([value, text]) => h('option', {key: value, value}, text)))
+  if (select.value != selected) select.value = selected
+}
+
+// ---- URL ----
+
+// The parameters are `q`, `state`, `by`, `group`, `sort`, `page`, `range` and `member`. They are
+// user input, so whatever reads one falls back to a default.
+function parameters() {
+  const fragment = location.hash.slice(1)
+  // A bare `#zone` is short for `#by=zone`.
+  return new URLSearchParams(!fragment || fragment.includes('=') ? fragment : `by=${fragment}`)
+}
+
+const parameter = name => parameters().get(name)
+
+// Returns the current fragment with `changes` applied. `null` removes a parameter.
+function fragmentWith(changes) {
+  const changed = parameters()
+  for (const [name, value] of Object.entries(changes)) {
+    if (value === null) changed.delete(name)
+    else changed.set(name, value)
+  }
+  return `#${changed}`
+}
+
+function navigate(changes, method = 'pushState') {
+  history[method](null, '', fragmentWith(changes))
+  render()
+}
+
+function selectedRange() {
+  if (RANGES.has(parameter('range'))) return parameter('range')
+  return node.info.now - node.info.started < RANGES.get('10m').seconds ? '10m' : '1h'
+}
+
+// ---- Members ----
+
+function parseMember(json) {
+  const tags = new Map(Object.entries(json.tags))
+  const state = json.state == 'alive' && tags.get('drain') ? 'draining' : json.state
+  const tagText = [...tags].filter(([key]) => key != 'name').map(tag => tag.join('=')).join(' ')
+  const searchText = `${json.name ?? ''} ${json.addr} ${tagText}`.toLowerCase()
+  return {...json, tags, state, tagText, searchText}
+}
+
+// Caches the latest result of `compute`, which keeps typing fast in a large cluster.
+function cached(compute) {
+  let inputs = null, result
+  return (...current) => {
+    if (!inputs?.every((input, index) => input === current[index])) result = compute(...current)
+    inputs = current
+    return result
+  }
+}
+
+function countStates(members) {
+  const counts = Object.fromEntries(STATES.map(state => [state, 0]))
+  for (const member of members) counts[member.state]++
+  return counts
+}
+
+// Maps each tag key to the set of its values.
+const tagValues = cached(members => {
+  const values = new Map()
+  for (const member of members) {
+    for (const [key, value] of member.tags) {
+      values.set(key, (values.get(key) ?? new Set()).add(value))
+    }
+  }
+  return values
+})
+
+const compareNames = (a, b) => compareText(a.name || a.addr, b.name || b.addr)
+const COLUMNS = new Map([
+  ['name', {title: 'Name', compare: compareNames}],
+  ['address', {title: 'Address', compare: (a, b) => compareText(a.addr, b.addr)}],
+  ['state', {title: 'State', compare: (a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state)}],
+  ['age', {title: 'Age', compare: (a, b) => b.since - a.since}],
+  ['tags', {title: 'Tags', compare: (a, b) => compareText(a.tagText, b.tagText)}],
+])
+
+const sortMembers = cached((members, column, isDescending) => {
+  const {compare} = COLUMNS.get(column)
+  return members.toSorted((a, b) => (compare(a, b) || compareNames(a, b)) * (isDescending ? -1 : 1))
+})
+
+// Returns whether `glob`, in which `*` is any text, matches all of `value`. Unlike a RegExp, it
+// never backtracks.
+function matchesGlob(glob, value) {
+  const [prefix, ...parts] = glob.split('*'), suffix = parts.pop()
+  if (suffix === undefined) return glob == value
+  let end = prefix.length
+  for (const part of parts) {
+    const start = value.indexOf(part, end)
+    if (start < 0) return false
+    end = start + part.length
+  }
+  return value.startsWith(prefix) && value.slice(end).endsWith(suffix)
+}
+
+// Every word must match. `=`, `!=`, `~` and `!~` compare a tag as the command line does, if the key
+// is in use. Any other word is a substring of the name, address or tags.
+function searchFilter(query) {
+  const tests = query.split(/\s+/).filter(Boolean).map(word => {
+    const [, key, not, operator, value] =
+      word.match(/^(.+?)(!?)(=)(.*)$/) ?? word.match(/^(.+?)(!?)(~)(.*)$/) ?? []
+    if (key == 'drain' || tagValues(node.members).has(key)) {
+      const globs = value.split(',')
+      const isMatch = tag =>
+        operator == '=' ? tag == value : tag != '' && globs.some(glob => matchesGlob(glob, tag))
+      return member => isMatch(member.tags.get(key) ?? '') == !not
+    }
+    const text = word.toLowerCase()
+    return member => member.searchText.includes(text)
+  })
+  return member => tests.every(test => test(member))
+}
+
+// Returns the tag key to group by, or the empty string.
+function groupKey() {
+  const values = tagValues(node.members), wanted = parameter('by')
+  if (wanted !== null) return values.has(wanted) ? wanted : ''
+  const isUseful = key => key != 'name' && key != 'drain' && values.get(key)?.size <= GROUPS_MAX
+  return ['zone', ...[...values.keys()].sort()].find(isUseful) ?? ''
+}
+
+// ---- History ----
+
+const STATE_AFTER = {
+  up: 'alive', refuted: 'alive', restarted: 'alive', suspect: 'suspect', down: 'down',
+  left: 'left', replaced: 'left',
+}
+const STATE_BEFORE = {suspect: 'alive', down: 'alive', left: 'alive', refuted: 'suspect'}
+// What happened to one member, and to several.
+const EVENT_TEXT = {
+  up: ['joined', 'joined'],
+  refuted: ['recovered', 'recovered'],
+  restarted: ['restarted', 'restarted'],
+  suspect: ['is suspected', 'are suspected'],
+  down: ['went down', 'went down'],
+  left: ['left', 'left'],
+  replaced: ['moved to another address', 'moved to other addresses'],
+  tags: ['changed its tags', 'changed their tags'],
+  silent: ['missed a probe from this node', 'missed a probe from this node'],
+}
+
+// Merges the failed probe, the suspicion and its outcome into the last of these events, which gets
+// the time of the suspicion as `suspected`.
+const mergeFailures = cached(events => {
+  const merged = new Set(), latest = new Map()
+  for (let entry of events) {
+    if (entry.event == 'silent' || entry.event in STATE_AFTER) {
+      const previous = latest.get(entry.member.addr)
+      const follows = event => previous?.event == event && entry.time - previous.time < MINUTE
+      if (entry.event == 'silent' && (previous?.event == 'suspect' || follows('down'))) continue
+      if (previous?.event == 'suspect' && ['down', 'refuted'].includes(entry.event)) {
+        merged.delete(previous)
+        entry = {...entry, suspected: previous.time}
+      } else if (follows('silent') && ['suspect', 'down'].includes(entry.event)) {
+        merged.delete(previous)
+      }
+      latest.set(entry.member.addr, entry)
+    }
+    merged.add(entry)
+  }
+  return [...merged]
+})
+
+// Returns lists of events in order of time. A burst of one kind is one list, and any other event is
+// a list of its own.
+const groupBursts = cached(events => {
+  const groups = [], open = new Map()
+  for (const entry of events) {
+    const burst = open.get(entry.event)
+    if (burst && entry.time - burst[0].time < BURST_SECONDS) {
+      burst.push(entry)
+    } else {
+      groups.push([entry])
+      if (entry.event in EVENT_TEXT) open.set(entry.event, groups.at(-1))
+    }
+  }
+  const isBurst = group => group.length > NAMES_MAX && membersOf(group).length > NAMES_MAX
+  return groups
+    .flatMap(group => isBurst(group) ? [group] : group.map(entry => [entry]))
+    .sort((a, b) => a.at(-1).time - b.at(-1).time)
+})
+
+const membersOf = events => [...new Map(events.map(({member}) => [member.addr, member])).values()]
+
+// Maps each address to the changes of its state.
+const stateChanges = cached(events =>
+  Map.groupBy(events.filter(entry => entry.event in STATE_AFTER), entry => entry.member.addr))
+
+// Returns the periods `{state, from, to}` of a member since `start`, as far as they are known.
+function periods(addr, start) {
+  const events = stateChanges(node.events).get(addr) ?? []
+  const changes = events.map(({time, event}) => ({state: STATE_AFTER[event], from: time}))
+  if (events.length) {
+    const [oldest] = node.events, from = oldest.event == 'lost' ? oldest.time : node.info.started
+    changes.unshift({state: STATE_BEFORE[events[0].event], from})
+  } else {
+    const member = node.members.find(member => member.addr == addr)
+    changes.push({state: member?.state.replace('draining', 'alive'), from: member?.since})
+  }
+  return changes
+    .map(({state, from}, index) =>
+      ({state, from: Math.max(from, start), to: changes[index + 1]?.from ?? node.info.now}))
+    .filter(({state, from, to}) => state && to >= from)
+}
+
+// ---- Rendering: shared parts ----
+
+const stateBadge = (state, text = state) => h('span', {class: `state ${state}`}, text)
+const muted = text => h('span', {class: 'muted'}, text)
+const note = text => h('p', {class: 'muted'}, text)
+const timestamp = time => h('time', {}, formatTime(time))
+const memberLink = member =>
+  h('a', {key: member.addr, href: fragmentWith({member: member.addr})}, label(member))
+
+function describeEvent(entry) {
+  if (entry.event == 'lost') return `${entry.missing ?? 'Some'} earlier events were lost`
+  if (entry.event == 'accused') {
+    return `Peers suspected this node ${entry.times == 1 ? 'once' : `${entry.times} times`}`
+  }
+  if (entry.event == 'stalled') return `This node stalled for ${formatDuration(entry.seconds)}`
+  const link = memberLink(entry.member)
+  if (entry.event == 'user') {
+    const bytes = Uint8Array.from(atob(entry.payload_base64 ?? ''), char => char.charCodeAt(0))
+    const payload = entry.payload ?? new TextDecoder().decode(bytes)
+    // The payload of `_forget` is ADDR#GENERATION. That of `_forget_members` is a JSON list of them.
+    if (entry.name == '_forget') return [link, ` forgot ${truncate(payload.split('#')[0])}`]
+    if (entry.name == '_forget_members') {
+      const addrs = Array.from(payload.matchAll(/\["([^"#]+)#/g), match => match[1])
+      return [link, ` forgot ${truncate(addrs.join(', '))}`]
+    }
+    return [link, ` sent ${truncate(entry.name)} ${truncate(payload)}`]
+  }
+  const text = EVENT_TEXT[entry.event]?.[0] ?? entry.event
+  const suspicion = entry.time - (entry.suspected ?? entry.time)
+  return [
+    link, ' ', entry.event == 'down' ? stateBadge('down', text) : text,
+    suspicion >= 1 && muted(` after ${formatDuration(suspicion)} of suspicion`),
+    entry.tags && [': ', tagList(Object.entries(entry.tags))],
+  ]
+}
+
+// The IDs of the expanded bursts. The others do not render their members, which may be thousands.
+const expanded = new Set()
+
+function describeBurst(events) {
+  const members = membersOf(events), {event, id} = events[0]
+  const text = `${formatCount(members.length)} members ${EVENT_TEXT[event][1]}`
+  const ontoggle = ({target}) => {
+    if (target.open) expanded.add(id)
+    else expanded.delete(id)
+    render()
+  }
+  return h('details', {open: expanded.has(id) || undefined, ontoggle},
+    h('summary', {}, event == 'down' ? stateBadge('down', text) : text),
+    expanded.has(id) && [
+      members.slice(0, LINES_MAX).map((member, index) => [index > 0 && ', ', memberLink(member)]),
+      members.length > LINES_MAX && ` and ${formatCount(members.length - LINES_MAX)} more`,
+    ])
+}
+
+// Lists groups of events, newest first.
+function eventList(groups) {
+  if (!groups.length) return note('No events')
+  const line = events => h('li', {key: events[0].id}, timestamp(events.at(-1).time),
+    h('div', {}, events.length > 1 ? describeBurst(events) : describeEvent(events[0])))
+  return [
+    h('ol', {}, groups.slice(-LINES_MAX).reverse().map(line)),
+    groups.length > LINES_MAX && note(`The latest ${LINES_MAX} of ${formatCount(groups.length)}.`),
+  ]
+}
+
+function tagList(tags) {
+  const shown = tags.filter(([key]) => key != 'name')
+  return [
+    shown.slice(0, ROW_TAGS_MAX).map(tag => h('span', {class: 'tag'}, formatTag(tag))),
+    shown.length > ROW_TAGS_MAX && muted(`+${shown.length - ROW_TAGS_MAX}`),
+  ]
+}
+
+// Draws one lane for each member, with an axis and a legend.
+function timeline(members, hasNames) {
+  const {seconds, tick} = RANGES.get(selectedRange()), {now} = node.info, start = now - seconds
+  const percent = duration => `${duration / seconds * 100}%`
+  const lane = member => {
+    const known = periods(member.addr, start).slice(-LINES_MAX)
+    const describe = ({state, from}) => `${state} from ${formatTime(from)}`
+    const bar = period => h('i', {
+      class: period.state,
+      title: describe(period),
+      style: `right: ${percent(now - period.to)}; width: ${percent(period.to - period.from)}`,
+    })
+    const summary = known.slice(-3).map(describe).join(', ') || 'unknown'
+    return h('div', {key: member.addr, class: 'lane'}, hasNames && memberLink(member),
+      h('div', {class: 'track', role: 'img', 'aria-label': summary}, known.map(bar)))
+  }
+  // Ticks are at round local times. One at the very edge would stick out of the page.
+  const offset = new Date().getTimezoneOffset() * MINUTE, margin = seconds / 15, ticks = []
+  const first = Math.ceil((start + margin - offset) / tick) * tick + offset
+  for (let time = first; time < now - margin; time += tick) {
+    const text = `${formatClock(time)}\n${formatDate(time)}`
+    ticks.push(h('time', {style: `left: ${percent(time - start)}`}, text))
+  }
+  const legend = ['alive', 'suspect', 'down', 'left', 'unknown']
+    .map(state => h('span', {}, h('i', {class: state}), state))
+  return [
+    h('div', {}, members.map(lane)),
+    h('div', {class: 'lane'}, hasNames && h('span', {}), h('div', {class: 'axis'}, ticks)),
+    h('div', {class: 'legend'}, legend),
+  ]
+}
+
+// ---- Rendering: sections ----
+
+// Returns the state that styles the headline, and its text.
+function verdict() {
+  const {info, failure} = node
+  if (failure) return ['down', 'This node is not responding']
+  const [state, text] = membershipVerdict()
+  const faults = [...(info.faults ?? []).map(fault => fault.kind), ...info.agent_fault_kinds ?? []]
+  if (!faults.length) return [state, text]
+  const summary = `This node has the ${faults.length > 1 ? 'faults' : 'fault'} ${formatList(faults)}`
+  return [state == 'down' ? state : 'suspect', `${summary}. ${text}`]
+}
+
+function membershipVerdict() {
+  const {info, members} = node
+  if (!info.ready) return ['suspect', 'This node is not ready']
+  if (info.unanswered) return ['suspect', `No response from ${truncate(info.unanswered)}`]
+  const counts = countStates(members)
+  const named = (state, one, many) => {
+    if (counts[state] > NAMES_MAX) {
+      return `${formatCount(counts[state])} of ${formatCount(members.length)} members ${many}`
+    }
+    const names = members.filter(member => member.state == state).map(label)
+    return `${formatList(names)} ${names.length > 1 ? many : one}`
+  }
+  const active = counts.alive + counts.draining
+  // It is more likely that this node is cut off than that all of its peers have failed.
+  if (active == 1 && counts.down + counts.suspect > 1) return ['down', 'This node reaches no peer']
+  if (active == 1 && counts.down) return ['down', `This node reaches no peer: ${named('down', 'is down')}`]
+  if (counts.down) return ['down', named('down', 'is down', 'are down')]
+  if (counts.suspect) return ['suspect', named('suspect', 'may be down', 'may be down')]
+  const summary = active > 1
+    ? `${counts.left ? '' : 'All '}${formatCount(active)} members answer`
+    : 'This node has no peers'
+  const notes = [
+    counts.draining && named('draining', 'is draining', 'are draining'),
+    counts.left && named('left', 'has left', 'have left'),
+  ].filter(Boolean)
+  return [STATES.find(state => counts[state]) ?? 'alive', [summary, ...notes].join('; ')]
+}
+
+function renderHeader() {
+  const {info, failure} = node, [state, text] = verdict()
+  document.title = sanitize(text)
+  document.body.classList.toggle('stale', Boolean(failure))
+  $('verdict').className = `state ${state}`
+  patch($('verdict'), text)
+  const outage = failure &&
+    `${failure}. ${info ? `This page shows the state of ${formatTime(info.now)}. ` : ''}Retrying…`
+  patch($('outage'), outage)
+  patch($('detail-outage'), outage && `${text}. ${outage}`)
+  if (!info) return
+  const sync = info.agreed &&
+    `Last in sync with a peer ${formatDuration(info.now - info.agreed)} ago.`
+  patch($('source'),
+    `View from ${label(info)}`, info.cluster && ` in cluster ${truncate(info.cluster)}`, '. ',
+    !failure && (info.not_ready ? `Not ready: ${info.not_ready}.` : sync))
+}
+
+// The groups of a tag key, with the most failures first if not all of them fit.
+const groupsBy = cached((members, key) => {
+  const groups = [...Map.groupBy(members, member => member.tags.get(key) ?? '')]
+    .map(([value, list]) => ({value, size: list.length, counts: countStates(list)}))
+    .sort((a, b) => compareText(a.value, b.value))
+  const severity = (a, b) => STATES.slice(0, -1).map(state => b.counts[state] - a.counts[state])
+  if (groups.length > GROUPS_MAX) groups.sort((a, b) => severity(a, b).find(Boolean) ?? 0)
+  return groups
+})
+
+function renderGroups() {
+  const key = groupKey(), selected = parameter('group')
+  const keys = [...tagValues(node.members).keys()].filter(key => key != 'name').sort()
+  const options = new Set([...keys.slice(0, TAG_KEYS_MAX), key].filter(Boolean))
+  $('grouping').hidden = !options.size
+  patchSelect($('by'), [['', 'nothing'], ...[...options].map(key => [key, truncate(key)])], key)
+  const card = ({value, size, counts}) => {
+    const [worst, ...others] = STATES.filter(state => counts[state])
+    const share = worst == 'alive' ? [size] : [counts[worst], size]
+    const onclick = () => navigate({by: key, group: value === selected ? null : value, page: null})
+    return h('button', {key: value, class: worst, 'aria-pressed': value === selected, onclick},
+      h('b', {}, value ? truncate(value) : `no ${truncate(key)}`),
+      h('div', {class: `state ${worst}`}, `${share.map(formatCount).join(' of ')} ${worst}`),
+      h('small', {class: 'muted'}, others.filter(state => state != 'alive')
+        .map(state => `${formatCount(counts[state])} ${state}`).join(', ')))
+  }
+  const groups = key ? groupsBy(node.members, key) : []
+  const shown = groups.filter((group, index) => index < GROUPS_MAX || group.value === selected)
+  patch($('groups'), shown.map(card), shown.length < groups.length &&
+    note(`${shown.length} of ${formatCount(groups.length)} groups, those with problems first.`))
+}
+
+function memberRow(member) {
+  return h('tr', {key: member.addr},
+    h('td', {class: 'name'}, memberLink(member),
+      member.me && h('small', {class: 'muted'}, ' this\xa0node')),
+    h('td', {class: 'address'}, shortAddress(member.addr)),
+    h('td', {class: 'status'}, memberState(member)),
+    h('td', {class: 'age', title: `since ${formatTime(member.since)}`}, age(member)),
+    h('td', {class: 'tags'}, member.pending ? 'waiting for tags' : tagList([...member.tags])))
+}
+
+const pastTense = state => `${state == 'left' ? 'had' : 'was'} ${state}`
+const memberState = ({state}) => stateBadge(state, node.failure ? pastTense(state) : state)
+const age = member => formatDuration(node.info.now - member.since)
+
+function renderTable() {
+  const query = parameter('q') ?? ''
+  if ($('search').value != query) $('search').value = query
+  const key = groupKey(), group = key ? parameter('group') : null
+  const states = STATES.filter(state => parameter('state')?.split(',').includes(state))
+  const [, sign, wanted] = (parameter('sort') ?? '').match(/^(-?)(.*)$/s)
+  const column = COLUMNS.has(wanted) ? wanted : 'state', isDescending = sign == '-'
+
+  const found = sortMembers(node.members, column, isDescending)
+    .filter(searchFilter(query))
+    .filter(member => group === null || (member.tags.get(key) ?? '') == group)
+  const counts = countStates(found)
+  const stateButton = state => {
+    const toggled = STATES.filter(other => states.includes(other) != (other == state))
+    const onclick = () => navigate({state: toggled.join() || null, page: null})
+    return h('button', {id: `state-${state}`, 'aria-pressed': states.includes(state), onclick},
+      h('span', {class: `state ${state}`, style: counts[state] ? '' : 'color: var(--muted)'},
+        `${formatCount(counts[state])} ${state}`))
+  }
+  const clear = () => navigate({q: null, state: null, group: null, page: null})
+  const isFiltered = query || states.length || group !== null
+  patch($('states'), STATES.map(stateButton),
+    isFiltered && h('button', {id: 'clear', onclick: clear}, 'Clear filters'))
+
+  patch($('columns'), [...COLUMNS].map(([name, {title}]) => {
+    const order = name != column ? undefined : isDescending ? 'descending' : 'ascending'
+    const onclick = () => navigate({sort: order == 'ascending' ? `-${name}` : name, page: null})
+    return h('th', {scope: 'col', 'aria-sort': order},
+      h('button', {id: `sort-${name}`, onclick}, title))
+  }))
+  renderPage(found.filter(member => !states.length || states.includes(member.state)))
+}
+
+function renderPage(members) {
+  const pages = Math.max(1, Math.ceil(members.length / PAGE_ROWS))
+  const page = Math.min(Math.max(parseInt(parameter('page')) || 1, 1), pages)
+  const skipped = (page - 1) * PAGE_ROWS, rows = members.slice(skipped, skipped + PAGE_ROWS)
+  patch($('rows'), rows.map(memberRow))
+  // Not `disabled`, because a disabled button loses the focus.
+  const pageButton = (id, text, target) => {
+    const isDisabled = target < 1 || target > pages
+    const onclick = () => {
+      if (!isDisabled) navigate({page: target})
+    }
+    return h('button', {id, 'aria-disabled': isDisabled, onclick}, text)
+  }
+  const [first, last, total] = [skipped + 1, skipped + rows.length, members.length].map(formatCount)
+  patch($('pages'),
+    h('p', {id: 'shown', class: 'muted', role: 'status'},
+      rows.length ? `${first}–${last} of ${total}` : 'No member matches'),
+    pages > 1 && pageButton('previous', 'Previous', page - 1),
+    pages > 1 && pageButton('next', 'Next', page + 1))
+}
+
+function renderHistory() {
+  patchSelect($('range'), [...RANGES].map(([value, {text}]) => [value, text]), selectedRange())
+  const start = node.info.now - RANGES.get(selectedRange()).seconds
+  // Members that are down now come first, then those with the latest incidents.
+  const incidents = node.events
+    .filter(entry => entry.time > start && ['suspect', 'down', 'left'].includes(entry.event))
+  const down = node.members.filter(member => member.state == 'down')
+    .sort((a, b) => b.since - a.since)
+  const affected = membersOf([...down.map(member => ({member})), ...incidents.reverse()])
+  const shown = affected.slice(0, LANES_MAX)
+  patch($('timeline'),
+    shown.length ? timeline(shown, true) : note('No failures or departures'),
+    shown.length < affected.length &&
+      note(`${shown.length} of ${formatCount(affected.length)} affected members.`))
+  const groups = groupBursts(mergeFailures(node.events))
+  patch($('log'), eventList(groups.filter(events => events.at(-1).time > start)))
+}
+
+function renderDetail() {
+  const addr = parameter('member'), dialog = $('detail')
+  if (addr === null) return dialog.close()
+  const events = mergeFailures(node.events).filter(entry => entry.member?.addr == addr)
+  const member = node.members.find(member => member.addr == addr)
+  const definitions = pairs =>
+    h('dl', {}, pairs.map(([term, ...value]) => [h('dt', {}, term), h('dd', {}, value)]))
+  patch($('detail-title'), label(member ?? events.at(-1)?.member ?? {addr}))
+  patch($('detail-body'),
+    member ? [
+      definitions([
+        ['State', memberState(member), member.state == 'draining' && ', and alive',
+          ` for ${age(member)}, since `, timestamp(member.since)],
+        ['Address', member.addr, member.me && ' (this node)'],
+        ['Generation', `${member.generation}`],
+      ]),
+      h('h3', {}, 'Tags'),
+      member.tags.size ? definitions([...member.tags])
+        : note(member.pending ? 'Not received yet' : 'None'),
+    ] : note('This node does not list a member at this address.'),
+    h('h3', {}, 'History'),
+    timeline([{addr}], false),
+    h('h3', {}, 'Events'),
+    eventList(events.map(entry => [entry])))
+  if (!dialog.open) dialog.showModal()
+}
+
+function render() {
+  if (!node.info && !node.failure) return
+  const focused = document.activeElement
+  const heading = focused.closest('section, dialog')?.querySelector('[tabindex], #close')
+  renderHeader()
+  if (!node.info) return
+  $('main').hidden = false
+  renderGroups()
+  renderTable()
+  renderHistory()
+  // An element loses the focus when it is moved. If it is gone, its section takes the focus.
+  if (document.activeElement != focused) {
+    (focused.isConnected ? focused : heading)?.focus({preventScroll: true})
+  }
+  renderDetail()
+}
+
+// ---- Polling ----
+
+// The page may be mounted under a prefix, with or without a trailing slash.
+const BASE = location.origin + location.pathname.replace(/\/?$/, '/')
+
+// Returns the body of a route, or throws an error whose message is meant for the user.
+async function get(path, headers) {
+  const controller = new AbortController()
+  let timer, response, text = ''
+  const restartTimer = () => {
+    clearTimeout(timer)
+    timer = setTimeout(() => controller.abort(), TIMEOUT_MS)
+  }
+  try {
+    restartTimer()
+    response = await fetch(BASE + path, {headers, cache: 'no-store', signal: controller.signal})
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
+    for (let chunk; !(chunk = await reader.read()).done; restartTimer()) text += chunk.value
+  } catch {
+    const timeout = `No response within ${formatDuration(TIMEOUT_MS / 1000)}`
+    throw Error(controller.signal.aborted ? timeout : 'The connection failed')
+  } finally {
+    clearTimeout(timer)
+  }
+  if (response.ok) return text
+  const code = text.match(/"code":"(\w+)"/)?.[1]
+  throw Error(`The response was HTTP ${response.status}${code ? ` (${code})` : ''}`)
+}
+
+// Returns the events that follow `lastEventId`, and the ID to continue from.
+async function getEvents(lastEventId) {
+  const headers = lastEventId ? {'Last-Event-ID': lastEventId} : {}
+  const stream = await get(`v1/events?follow=false&since=${RANGES.get('7d').seconds}`, headers)
+  const events = []
+  for (const line of stream.split('\n')) {
+    if (line.startsWith('id: ')) lastEventId = line.slice(4)
+    if (!line.startsWith('data: ')) continue
+    const entry = JSON.parse(line.slice(6))
+    // A `_forget` with `+` only repeats a part of a `_forget_members` for version 0.1.0.
+    if (entry.name != '_forget' || !entry.payload?.includes('+')) events.push({...entry, id: lastEventId})
+  }
+  // `lost` has the time of the response, but belongs before the events that follow it.
+  events.forEach((entry, index) => {
+    if (entry.event != 'lost') return
+    entry.id += '-lost'
+    entry.time = events[index + 1]?.time ?? entry.time
+  })
+  return {events, lastEventId}
+}
+
+// Updates `node` all at once, so that a failure halfway leaves a consistent state.
+async function refresh() {
+  const info = JSON.parse(await get('v1/info'))
+  // A restarted node has a new history.
+  const known = info.started == node.info?.started ? node : {events: [], lastEventId: ''}
+  const {events: added, lastEventId} = await getEvents(known.lastEventId)
+  let events = added.length ? known.events.concat(added) : known.events
+  if (events.length > EVENTS_MAX) {
+    events = events.slice(-EVENTS_MAX)
+    events[0] = {id: 'evicted', event: 'lost', time: events[0].time}
+  }
+  const version = JSON.stringify([info.view, info.members, lastEventId])
+  const isCurrent = version == node.version && !node.members.some(member => member.pending)
+  const members = isCurrent ? node.members
+    : JSON.parse(await get('v1/members')).members.map(parseMember)
+  Object.assign(node, {info, members, events, lastEventId, version, failure: ''})
+}
+
+async function poll() {
+  await refresh().catch(error => { node.failure = error.message })
+  setTimeout(poll, POLL_MS)
+  render()
+}
+
+$('search').oninput = ({target}) => navigate({q: target.value || null, page: null}, 'replaceState')
+$('by').onchange = ({target}) => navigate({by: target.value, group: null, page: null})
+$('range').onchange = ({target}) => navigate({range: target.value})
+$('close').onclick = () => navigate({member: null})
+$('detail').oncancel = () => navigate({member: null})
+onhashchange = render
+poll()
