@@ -3,9 +3,11 @@
 FOCA_PICTURES names a directory for screenshots.
 """
 
+import json
 import os
 import re
 import signal
+import time
 import urllib.parse
 import urllib.request
 from pathlib import Path
@@ -16,11 +18,12 @@ from support.browser import ENTER, ESCAPE, TAB, Browser
 from support.environment import ROOT
 from support.processes import Process, Processes
 from support.simulated_cluster import Simulation
-from support.waiting import expect, wait
+from support.waiting import call, expect, wait
 
 pytestmark = pytest.mark.needs("chromium", "chromedriver")
 
 URL = "http://127.0.0.2:7947/"
+SIMULATED_URL = "http://127.0.0.1:8080/cluster/"
 PICTURES = os.environ.get("FOCA_PICTURES") and ROOT / os.environ["FOCA_PICTURES"]
 NAMES = "#rows .name a"
 # Rendered as markup, this name adds an image. Names cannot contain spaces or `=`.
@@ -62,6 +65,48 @@ class Cluster:
         control(MEMBERS[name][0], *arguments)
 
 
+class Pods:
+    """Agents that a test starts at any host 127.0.0.N. The dashboard is that of db1, on host 2."""
+
+    def __init__(self, processes: Processes) -> None:
+        self.processes = processes
+        self.agents: dict[int, Process] = {}
+        self.common_options: tuple[str, ...] = ()
+
+    def start(self, name: str, host: int, *options: str) -> None:
+        """Starts an agent, and waits until db1 lists it."""
+        options += ("--http=127.0.0.2:7947",) if host == 2 else ("--announce=127.0.0.2:7946",)
+        options += (f"--name={name}",) if name else ()
+        options += self.common_options
+        started = time.time()
+        self.agents[host] = start_agent(self.processes, f"127.0.0.{host}", *options)
+        wait(
+            f"{name} is alive on host {host}",
+            lambda: any(
+                (member["name"], member["addr"]) == (name, address(host))
+                and member["generation"] >= int(started * 1000)
+                and not member.get("pending")
+                for member in call(f"{URL}v1/members?state=alive")["members"]
+            ),
+        )
+
+    def stop(self, host: int, how: signal.Signals = signal.SIGKILL, until: str = "") -> None:
+        """Stops an agent, and optionally waits until db1 lists a member in some state."""
+        self.agents[host].send_signal(how)
+        self.agents[host].wait()
+        if until:
+            wait(until, lambda: call(f"{URL}v1/members?state={until}")["members"])
+
+
+def address(host: int) -> str:
+    return f"127.0.0.{host}:7946"
+
+
+@pytest.fixture
+def pods(network, processes):
+    return Pods(processes)
+
+
 @pytest.fixture
 def cluster(network, processes):
     cluster = Cluster(processes)
@@ -70,16 +115,22 @@ def cluster(network, processes):
 
 
 @pytest.fixture
-def browser(cluster, processes):
-    """Shows the healthy cluster. The page must log no error during the test."""
+def tab(network, processes):
+    """An empty browser. The page must log no error during the test."""
     browser = Browser(processes)
     browser.emulate(1280, 900)
-    browser.open(URL)
-    browser.expect("h1", "All 5 members answer")
-    browser.expect(NAMES, *BY_NAME)
     yield browser
     # Requests fail while the agent is stopped or stalled.
     assert not [line for line in browser.console() if not re.match(r"http\S+/v1/", line)]
+
+
+@pytest.fixture
+def browser(cluster, tab):
+    """Shows the healthy cluster."""
+    tab.open(URL)
+    tab.expect("h1", "All 5 members answer")
+    tab.expect(NAMES, *BY_NAME)
+    return tab
 
 
 @pytest.fixture
@@ -103,6 +154,16 @@ def departures(browser, cluster):
 @pytest.fixture
 def simulation(cluster):
     with Simulation(URL) as simulation:
+        yield simulation
+        simulation.shutdown()
+
+
+@pytest.fixture
+def small_simulation(pods):
+    """Four healthy members. One agent supplies the page."""
+    pods.start("db1", 2)
+    with Simulation(URL) as simulation:
+        simulation.reset(4)
         yield simulation
         simulation.shutdown()
 
@@ -224,7 +285,7 @@ def test_detail(browser: Browser) -> None:
     browser.press(ESCAPE)
     browser.expect("#detail")
     browser.expect(":focus", "web10")
-    assert "member" not in fragment(browser)
+    assert not {"member", "name"} & fragment(browser).keys()
 
 
 @pytest.mark.usefixtures("departures")
@@ -346,3 +407,196 @@ def test_error_on_first_load(browser: Browser, simulation: Simulation) -> None:
     browser.open("http://127.0.0.1:8080/cluster/")
     browser.expect("#outage", "The response was HTTP 503 (stalled). Retrying…")
     browser.expect("main")
+
+
+def click_link(browser: Browser, selector: str, text: str) -> None:
+    wait(f"a link to {text}", lambda: text in browser.texts(selector))
+    links = f"[...document.querySelectorAll({json.dumps(selector)})]"
+    browser.evaluate(f"{links}.find(link => link.textContent == {json.dumps(text)}).click()")
+
+
+def lanes(browser: Browser, selector: str) -> dict[str, list[str]]:
+    """Returns the states of each lane of a timeline, in order of time and by the lane's label."""
+    states = "[...track.children].map(bar => bar.className)"
+    tracks = f"[...document.querySelectorAll('{selector} .track')]"
+    return dict(
+        browser.evaluate(f"{tracks}.map(track => [track.parentNode.textContent, {states}])")
+    )
+
+
+def reuse_after_down(pods: Pods) -> None:
+    pods.stop(3, until="down")
+    pods.start("cache7", 3)
+
+
+def reuse_before_down(pods: Pods) -> None:
+    pods.stop(3)
+    pods.start("cache7", 3)
+
+
+def reuse_after_leave(pods: Pods) -> None:
+    pods.stop(3, signal.SIGTERM, until="left")
+    pods.start("cache7", 3)
+
+
+def reuse_without_name(pods: Pods) -> None:
+    pods.stop(3, until="down")
+    pods.start("", 3)
+
+
+def return_after_down(pods: Pods) -> None:
+    pods.stop(3, until="down")
+    pods.start("web1", 5)
+
+
+def return_before_down(pods: Pods) -> None:
+    pods.stop(3)
+    pods.start("web1", 5)
+
+
+def swap(pods: Pods) -> None:
+    pods.stop(3, until="down")
+    pods.stop(4, signal.SIGTERM, until="left")
+    pods.start("web1", 4)
+    pods.start("web2", 3)
+
+
+def swap_with_state(pods: Pods) -> None:
+    pods.stop(3, until="down")
+    pods.stop(4, signal.SIGTERM, until="left")
+    pods.start("web1", 4, "--state=web1.state")
+    pods.start("web2", 3, "--state=web2.state")
+
+
+# web1 starts on host 3, and web2 on host 4. After each situation, a member has a host, a state, and
+# perhaps a departure in its history. Host 3's link without a name opens the first of them.
+WEB2 = {"web2": (4, "alive", None)}
+SWAPPED = {"web2": (3, "alive", "left"), "web1": (4, "alive", "down")}
+MOVES = {
+    reuse_after_down: {"cache7": (3, "alive", None), "web1": (3, "down", "down"), **WEB2},
+    reuse_before_down: {"cache7": (3, "alive", None), "web1": (3, "down", "down"), **WEB2},
+    reuse_after_leave: {"cache7": (3, "alive", None), "web1": (3, "left", "left"), **WEB2},
+    reuse_without_name: {address(3): (3, "alive", None), "web1": (3, "down", "down"), **WEB2},
+    return_after_down: {"web1": (5, "alive", "down"), **WEB2},
+    return_before_down: {"web1": (5, "alive", None), **WEB2},
+    swap: SWAPPED,
+    swap_with_state: SWAPPED,
+}
+
+
+def expect_member(browser: Browser, name: str, host: int, state: str, departure: str | None):
+    """Checks that the details are those of this member and of no other, and closes them."""
+    browser.expect("#detail-title", name)
+    browser.expect("#detail dd .state", state)
+    assert browser.texts("#detail dd")[1] == address(host)
+    expect("the end of the lane", lambda: lanes(browser, "#detail")[""][-1:], [state])
+    assert {*lanes(browser, "#detail")[""]} - {"alive", "suspect"} == {departure} - {None}
+    expect("the members of the events", lambda: set(browser.texts("#detail li a")), {name})
+    events = " ".join(browser.texts("#detail li div"))
+    assert ("went down" in events, " left" in events) == (departure == "down", departure == "left")
+    browser.click("#close")
+
+
+@pytest.mark.parametrize("situation", MOVES)
+def test_moving_addresses(tab: Browser, pods: Pods, situation) -> None:
+    """Every link, lane and event stays with its member."""
+    members = MOVES[situation]
+    if situation in (reuse_before_down, return_before_down):
+        # Leaves time for the next agent to start on a busy machine.
+        pods.common_options = ("--pause-tolerance=15s",)
+    pods.start("db1", 2)
+    pods.start("web1", 3, "--state=web1.state")
+    pods.start("web2", 4, "--state=web2.state")
+    tab.open(f"{URL}#sort=name")
+    tab.expect(NAMES, "db1", "web1", "web2")
+    click_link(tab, NAMES, "web1")
+    shared_link = tab.evaluate("location.href")
+    tab.click("#close")
+
+    situation(pods)
+    rows = {"db1": (2, "alive", None), **members}
+    cells = [(name, address(host), state) for name, (host, state, _) in sorted(rows.items())]
+    tab.expect(f"{NAMES}, #rows :is(.address, .status)", *(cell for row in cells for cell in row))
+    for name, member in members.items():
+        for links in (NAMES, "#log a") if member[2] else (NAMES,):
+            click_link(tab, links, name)
+            expect_member(tab, name, *member)
+
+    timeline = lanes(tab, "#timeline")
+    assert {name for name, member in members.items() if member[2]} <= timeline.keys()
+    for name in timeline.keys() & members.keys():
+        assert timeline[name][-1] == members[name][1], timeline
+        click_link(tab, "#timeline a", name)
+        expect_member(tab, name, *members[name])
+
+    tab.open(shared_link)
+    expect_member(tab, "web1", *members["web1"])
+    tab.open(f"{URL}#member={address(3)}")
+    name, member = next(iter(members.items()))
+    expect_member(tab, name, *member)
+
+
+def test_forgotten_member(tab: Browser, pods: Pods) -> None:
+    """Neither the event nor the member's link points to the successor at its address."""
+    pods.start("db1", 2)
+    pods.start("web1", 3)
+    reuse_after_leave(pods)
+    control("127.0.0.2", "forget", "web1")
+    tab.open(URL)
+    expect_line(tab, "#log li", "db1 forgot web1$")
+    click_link(tab, "#log a", "web1")
+    tab.expect("#detail-title", "web1")
+    tab.expect("#detail-body > p:first-child", "This node does not list this member.")
+
+
+def test_shared_name(tab: Browser, pods: Pods) -> None:
+    """Members with one name have a row and details each, and the name outlasts either."""
+    pods.start("db1", 2)
+    pods.start("web1", 3)
+    pods.start("web1", 4)
+    tab.open(f"{URL}#sort=address")
+    tab.expect(NAMES, "db1", "web1", "web1")
+    for host in (3, 4):
+        tab.click(f"#rows tr:nth-child({host - 1}) a")
+        expect_member(tab, "web1", host, "alive", None)
+    tab.click("#rows tr:last-child a")
+    pods.stop(4, signal.SIGTERM)
+    tab.expect(NAMES, "db1", "web1")
+    expect_member(tab, "web1", 3, "alive", None)
+
+
+@pytest.mark.parametrize("length", [63, 64, 65])
+def test_long_names(tab: Browser, pods: Pods, length: int) -> None:
+    """The history keeps 64 characters of a name, so those that start alike need their address."""
+    first, second = ("x" * (length - 1) + end for end in "12")
+    pods.start("db1", 2)
+    pods.start(first, 3)
+    pods.start(second, 4)
+    pods.stop(3, signal.SIGTERM, until="left")
+    tab.open(f"{URL}#sort=address")
+    tab.expect("#rows .status", "alive", "left", "alive")
+    expect_line(tab, "#log li", " left$")
+    for row, states in ((3, {"alive"}), (2, {"alive", "left"})):
+        tab.press(ESCAPE)
+        tab.click(f"#rows tr:nth-child({row}) a")
+        expect_line(tab, "#detail li", " joined$")
+        assert {*lanes(tab, "#detail")[""]} - {"suspect"} == states
+
+    pods.start(first, 5)
+    tab.expect("#rows .address", *map(address, (2, 4, 5)))
+    assert (address(5) in tab.texts("#detail dd")) == (length < 64)
+
+
+def test_names_that_change(tab: Browser, small_simulation: Simulation) -> None:
+    """A link opens a pending member once it has its name. A former name is not shown as alive."""
+    member = small_simulation.members[1]
+    member.update(name="", pending=True)
+    tab.open(f"{SIMULATED_URL}#q={member['addr']}")
+    tab.expect("#rows .tags", "waiting for tags")
+    tab.click(NAMES)
+    member.update(name="renamed", pending=False)
+    tab.expect("#detail-title", "renamed")
+    assert lanes(tab, "#detail") == {"": ["alive"]}
+    tab.open(f"{SIMULATED_URL}#member={member['addr']}&name=node1")
+    tab.expect("#detail-title", "node1")
+    assert lanes(tab, "#detail") == {"": []}

@@ -12,6 +12,7 @@ const ROW_TAGS_MAX = 8
 const LANES_MAX = 12
 const LINES_MAX = 100 // Of an event list, and of the members of one burst.
 const EVENTS_MAX = 10000
+const NAME_CHARS_MAX = 64 // The node's history cuts longer names.
 const NAMES_MAX = 3 // More members than this are counted instead of named.
 const BURST_SECONDS = MINUTE // Events of one kind within this time are one entry.
 
@@ -118,8 +119,8 @@ function patchSelect(select, options, selected) {
 
 // ---- URL ----
 
-// The parameters are `q`, `state`, `by`, `group`, `sort`, `page`, `range` and `member`. They are
-// user input, so whatever reads one falls back to a default.
+// The parameters are `q`, `state`, `by`, `group`, `sort`, `page`, `range`, `member` and `name`.
+// They are user input, so whatever reads one falls back to a default.
 function parameters() {
   const fragment = location.hash.slice(1)
   // A bare `#zone` is short for `#by=zone`.
@@ -149,6 +150,26 @@ function selectedRange() {
 }
 
 // ---- Members ----
+
+// Decides who a member is. A name outlasts an address, which another member may take. A member
+// without a name is its address. So is one whose name may be cut, because others can start alike.
+function idOf({addr, name}) {
+  return name && name.length < NAME_CHARS_MAX ? name : `${addr} ${name.slice(0, NAME_CHARS_MAX)}`
+}
+
+// Returns the roster's entry for a member. Active members can share a name, so the address decides
+// between those.
+function findMember(wanted) {
+  const id = idOf(wanted), namesakes = node.members.filter(member => idOf(member) == id)
+  return namesakes.find(member => member.addr == wanted.addr) ?? namesakes[0]
+}
+
+// Returns the name of the member that has this address, or that had it last.
+function nameAt(addr) {
+  const member = node.members.find(member => member.addr == addr) ??
+    node.events.findLast(entry => entry.member?.addr == addr)?.member
+  return member?.name ?? ''
+}
 
 function parseMember(json) {
   const tags = new Map(Object.entries(json.tags))
@@ -243,7 +264,8 @@ function groupKey() {
 
 const STATE_AFTER = {
   up: 'alive', refuted: 'alive', restarted: 'alive', suspect: 'suspect', down: 'down',
-  left: 'left', replaced: 'left',
+  left: 'left',
+  replaced: 'alive', // Only a process has departed. The member runs at another address.
 }
 const STATE_BEFORE = {suspect: 'alive', down: 'alive', left: 'alive', refuted: 'suspect'}
 // What happened to one member, and to several.
@@ -265,7 +287,7 @@ const mergeFailures = cached(events => {
   const merged = new Set(), latest = new Map()
   for (let entry of events) {
     if (entry.event == 'silent' || entry.event in STATE_AFTER) {
-      const previous = latest.get(entry.member.addr)
+      const previous = latest.get(idOf(entry.member))
       const follows = event => previous?.event == event && entry.time - previous.time < MINUTE
       if (entry.event == 'silent' && (previous?.event == 'suspect' || follows('down'))) continue
       if (previous?.event == 'suspect' && ['down', 'refuted'].includes(entry.event)) {
@@ -274,7 +296,7 @@ const mergeFailures = cached(events => {
       } else if (follows('silent') && ['suspect', 'down'].includes(entry.event)) {
         merged.delete(previous)
       }
-      latest.set(entry.member.addr, entry)
+      latest.set(idOf(entry.member), entry)
     }
     merged.add(entry)
   }
@@ -300,23 +322,24 @@ const groupBursts = cached(events => {
     .sort((a, b) => a.at(-1).time - b.at(-1).time)
 })
 
-const membersOf = events => [...new Map(events.map(({member}) => [member.addr, member])).values()]
+const membersOf = events => [...new Map(events.map(({member}) => [idOf(member), member])).values()]
 
-// Maps each address to the changes of its state.
+// Maps the ID of each member to the changes of its state.
 const stateChanges = cached(events =>
-  Map.groupBy(events.filter(entry => entry.event in STATE_AFTER), entry => entry.member.addr))
+  Map.groupBy(events.filter(entry => entry.event in STATE_AFTER), entry => idOf(entry.member)))
 
 // Returns the periods `{state, from, to}` of a member since `start`, as far as they are known.
-function periods(addr, start) {
-  const events = stateChanges(node.events).get(addr) ?? []
+function periods(member, start) {
+  const listed = findMember(member), events = stateChanges(node.events).get(idOf(member)) ?? []
   const changes = events.map(({time, event}) => ({state: STATE_AFTER[event], from: time}))
   if (events.length) {
     const [oldest] = node.events, from = oldest.event == 'lost' ? oldest.time : node.info.started
     changes.unshift({state: STATE_BEFORE[events[0].event], from})
   } else {
-    const member = node.members.find(member => member.addr == addr)
-    changes.push({state: member?.state.replace('draining', 'alive'), from: member?.since})
+    changes.push({state: listed?.state.replace('draining', 'alive'), from: listed?.since})
   }
+  // No event tells when a member gave up its name.
+  if (!listed && changes.at(-1).state == 'alive') changes.pop()
   return changes
     .map(({state, from}, index) =>
       ({state, from: Math.max(from, start), to: changes[index + 1]?.from ?? node.info.now}))
@@ -329,8 +352,12 @@ const stateBadge = (state, text = state) => h('span', {class: `state ${state}`},
 const muted = text => h('span', {class: 'muted'}, text)
 const note = text => h('p', {class: 'muted'}, text)
 const timestamp = time => h('time', {}, formatTime(time))
-const memberLink = member =>
-  h('a', {key: member.addr, href: fragmentWith({member: member.addr})}, label(member))
+
+function memberLink(member) {
+  // The name of a pending member has yet to arrive.
+  const href = fragmentWith({member: member.addr, name: member.pending ? null : member.name})
+  return h('a', {key: idOf(member), href}, label(member))
+}
 
 function describeEvent(entry) {
   if (entry.event == 'lost') return `${entry.missing ?? 'Some'} earlier events were lost`
@@ -342,11 +369,13 @@ function describeEvent(entry) {
   if (entry.event == 'user') {
     const bytes = Uint8Array.from(atob(entry.payload_base64 ?? ''), char => char.charCodeAt(0))
     const payload = entry.payload ?? new TextDecoder().decode(bytes)
-    // The payload of `_forget` is ADDR#GENERATION. That of `_forget_members` is a JSON list of them.
+    // The payload of `_forget` is ADDR#GENERATION. That of `_forget_members` is a JSON list that
+    // pairs those with names.
     if (entry.name == '_forget') return [link, ` forgot ${truncate(payload.split('#')[0])}`]
     if (entry.name == '_forget_members') {
-      const addrs = Array.from(payload.matchAll(/\["([^"#]+)#/g), match => match[1])
-      return [link, ` forgot ${truncate(addrs.join(', '))}`]
+      const pairs = payload.matchAll(/\["([^"#]+)#\d+","(.*?)"\]/g)
+      const labels = Array.from(pairs, ([, addr, name]) => label({addr, name}))
+      return [link, ` forgot ${truncate(labels.join(', '))}`]
     }
     return [link, ` sent ${truncate(entry.name)} ${truncate(payload)}`]
   }
@@ -402,7 +431,7 @@ function timeline(members, hasNames) {
   const {seconds, tick} = RANGES.get(selectedRange()), {now} = node.info, start = now - seconds
   const percent = duration => `${duration / seconds * 100}%`
   const lane = member => {
-    const known = periods(member.addr, start).slice(-LINES_MAX)
+    const known = periods(member, start).slice(-LINES_MAX)
     const describe = ({state, from}) => `${state} from ${formatTime(from)}`
     const bar = period => h('i', {
       class: period.state,
@@ -410,7 +439,7 @@ function timeline(members, hasNames) {
       style: `right: ${percent(now - period.to)}; width: ${percent(period.to - period.from)}`,
     })
     const summary = known.slice(-3).map(describe).join(', ') || 'unknown'
-    return h('div', {key: member.addr, class: 'lane'}, hasNames && memberLink(member),
+    return h('div', {key: idOf(member), class: 'lane'}, hasNames && memberLink(member),
       h('div', {class: 'track', role: 'img', 'aria-label': summary}, known.map(bar)))
   }
   // Ticks are at round local times. One at the very edge would stick out of the page.
@@ -521,7 +550,7 @@ function renderGroups() {
 }
 
 function memberRow(member) {
-  return h('tr', {key: member.addr},
+  return h('tr', {key: `${member.addr} ${member.name}`},
     h('td', {class: 'name'}, memberLink(member),
       member.me && h('small', {class: 'muted'}, ' this\xa0node')),
     h('td', {class: 'address'}, shortAddress(member.addr)),
@@ -609,11 +638,13 @@ function renderHistory() {
 function renderDetail() {
   const addr = parameter('member'), dialog = $('detail')
   if (addr === null) return dialog.close()
-  const events = mergeFailures(node.events).filter(entry => entry.member?.addr == addr)
-  const member = node.members.find(member => member.addr == addr)
+  // A link without a name, as earlier releases made them, means whoever has the address.
+  const wanted = {addr, name: parameter('name') ?? nameAt(addr)}
+  const id = idOf(wanted), member = findMember(wanted)
+  const events = mergeFailures(node.events).filter(entry => entry.member && idOf(entry.member) == id)
   const definitions = pairs =>
     h('dl', {}, pairs.map(([term, ...value]) => [h('dt', {}, term), h('dd', {}, value)]))
-  patch($('detail-title'), label(member ?? events.at(-1)?.member ?? {addr}))
+  patch($('detail-title'), label(member ?? wanted))
   patch($('detail-body'),
     member ? [
       definitions([
@@ -625,9 +656,9 @@ function renderDetail() {
       h('h3', {}, 'Tags'),
       member.tags.size ? definitions([...member.tags])
         : note(member.pending ? 'Not received yet' : 'None'),
-    ] : note('This node does not list a member at this address.'),
+    ] : note('This node does not list this member.'),
     h('h3', {}, 'History'),
-    timeline([{addr}], false),
+    timeline([wanted], false),
     h('h3', {}, 'Events'),
     eventList(events.map(entry => [entry])))
   if (!dialog.open) dialog.showModal()
@@ -727,7 +758,7 @@ async function poll() {
 $('search').oninput = ({target}) => navigate({q: target.value || null, page: null}, 'replaceState')
 $('by').onchange = ({target}) => navigate({by: target.value, group: null, page: null})
 $('range').onchange = ({target}) => navigate({range: target.value})
-$('close').onclick = () => navigate({member: null})
-$('detail').oncancel = () => navigate({member: null})
+$('close').onclick = () => navigate({member: null, name: null})
+$('detail').oncancel = () => navigate({member: null, name: null})
 onhashchange = render
 poll()
