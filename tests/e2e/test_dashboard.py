@@ -7,6 +7,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 import time
 import urllib.parse
 import urllib.request
@@ -321,6 +322,8 @@ def test_stopped_agent(browser: Browser, cluster: Cluster) -> None:
     browser.click("#close")
     cluster.agents["db1"].send_signal(signal.SIGCONT)
     expect_recovery()
+    expect_line(browser, "h1", "^This node stalled recently")
+    expect_line(browser, "#causes p", r"^This node stalled .*, last \d+ \w+ ago\.$")
     cluster.agents["db1"].kill()
     expect_outage("The connection failed")
     cluster.start("db1")
@@ -600,3 +603,127 @@ def test_names_that_change(tab: Browser, small_simulation: Simulation) -> None:
     tab.open(f"{SIMULATED_URL}#member={member['addr']}&name=node1")
     tab.expect("#detail-title", "node1")
     assert lanes(tab, "#detail") == {"": []}
+
+
+def expect_verdict(browser: Browser, state: str, headline: str, *causes: str) -> None:
+    browser.expect(f"h1.{state}, #causes p", headline, *causes)
+
+
+def test_lost_quorum(tab: Browser, pods: Pods) -> None:
+    election = ("--election=cron", "--quorum=2")
+    pods.start("db1", 2, *election)
+    pods.start("db2", 3, *election)
+    pods.start("web1", 4)
+    tab.open(URL)
+    tab.expect("h1.alive", "All 3 members answer")
+    pods.stop(3, signal.SIGTERM, until="left")
+    tab.expect("h1.down", "The election cron has no leader. 2 members answer; db2 has left")
+    assert tab.texts("#causes p")[0] == "Active candidates: 1, for a quorum of 2."
+    check_layout(tab, "3-no-leader")
+    pods.start("db2", 3, *election)
+    tab.expect("h1.alive", "All 3 members answer")
+
+
+def test_time_without_leader(tab: Browser, small_simulation: Simulation) -> None:
+    """The headline turns red after 15 s without a leader, and not for two short changes."""
+    start = int(time.time())
+    tab.open(SIMULATED_URL)
+    for seconds, leader, state in [
+        (0, None, "suspect"),
+        (14, None, "suspect"),
+        (15, None, "down"),
+        (16, {"addr": "10.0.0.1:7946", "name": "db1"}, "alive"),
+        (17, None, "suspect"),
+        # The page knows nothing about the 15 s in between.
+        (32, None, "suspect"),
+        (46, None, "suspect"),
+        (47, None, "down"),
+    ]:
+        election = {"name": "cron", "quorum": 1, "leader": leader}
+        small_simulation.info = {"now": start + seconds, "agreed": start, "election": election}
+        expect_line(tab, "#source", f"peer {seconds} s ago")
+        assert tab.texts(f"h1.{state}"), seconds
+
+
+@pytest.mark.needs("nft")
+def test_blocked_link(tab: Browser, pods: Pods) -> None:
+    for host, name in enumerate(("db1", "web1", "web2"), 2):
+        pods.start(name, host)
+    tab.open(URL)
+    tab.expect("h1.alive", "All 3 members answer")
+    rule = "type filter hook input priority 0; ip saddr 127.0.0.2 ip daddr 127.0.0.3 drop;"
+    subprocess.run(["nft", f"table ip test {{ chain input {{ {rule} }}; }}"], check=True)
+    tab.expect("h1.suspect", "A link is blocked. All 3 members answer")
+    assert tab.texts("#causes p")[0] == "Direct probes fail, and only relays reach web1."
+    subprocess.run(["nft", "flush ruleset"], check=True)
+    tab.expect("h1.alive", "All 3 members answer")
+
+
+def test_failing_handler(tab: Browser, pods: Pods) -> None:
+    pods.start("db1", 2, "--plaintext=send", "--handler=user:deploy=test -e fixed")
+    tab.open(URL)
+    control("127.0.0.2", "event", "deploy")
+    tab.expect("h1.suspect", "A handler is failing. This node has no peers")
+    totals = r"^Handler 1 \(user:deploy\): 1 of {} runs failed\. The last run {} \d+ \w+ ago\.$"
+    expect_line(tab, "#causes p", totals.format(1, "exited with 1"))
+    Path("fixed").touch()
+    control("127.0.0.2", "event", "deploy")
+    tab.expect("h1.alive", "This node has no peers")
+    expect_line(tab, "#causes p", totals.format(2, "succeeded"))
+
+
+def test_handler_totals(tab: Browser, small_simulation: Simulation) -> None:
+    now = int(time.time())
+    healthy = {"on": "user", "runs": 4, "failed": 0, "dropped": 0, "last": now, "code": 0}
+    query = {"on": "query:a,query:b", "failed": 4, "code": 1}
+    # A handler's fields, the headline's state, and whether the totals are shown.
+    for number, (fields, state, is_shown) in enumerate(
+        [
+            ({}, "alive", False),
+            ({"runs": 0, "last": None, "code": None}, "alive", False),
+            ({"failed": 2}, "alive", True),
+            ({"failed": 3}, "suspect", True),
+            ({"dropped": 4}, "alive", True),
+            ({"dropped": 5}, "suspect", True),
+            ({"runs": 0, "last": None, "code": None, "dropped": 1}, "suspect", True),
+            ({"failed": 1, "code": 1, "last": now - 1800}, "suspect", True),
+            ({"failed": 1, "code": 1, "last": now - 1801}, "alive", True),
+            ({"on": "members", "failed": 3}, "alive", True),
+            (query, "alive", False),
+            (query | {"timed_out": True}, "suspect", True),
+            (query | {"on": "query:a,user"}, "suspect", True),
+        ]
+    ):
+        handlers = [{"number": 1, "timed_out": False} | healthy | fields]
+        small_simulation.info = {"now": now, "handlers": handlers}
+        tab.open(f"{SIMULATED_URL}?{number}")
+        expect_line(tab, "h1", "members answer")
+        assert tab.texts(f"h1.{state}"), fields
+        assert len(tab.texts("#causes p")) == is_shown, fields
+
+
+def test_causes(tab: Browser, small_simulation: Simulation) -> None:
+    """A stall is a warning for 15 minutes. Rejected datagrams alone are none."""
+    now, healthy = int(time.time()), "All 4 members answer"
+    small_simulation.events.append({"time": now, "event": "stalled", "seconds": 3})
+    small_simulation.info = {"now": now + 900, "stalled": 5}
+    tab.open(SIMULATED_URL)
+    stalls = "This node stalled 5 times, last 15 min ago."
+    expect_verdict(tab, "suspect", f"This node stalled recently. {healthy}", stalls)
+    small_simulation.info = {"now": now + 901, "stalled": 5, "rejected": HOSTILE}
+    expect_verdict(tab, "alive", healthy, f"Datagrams were recently rejected: {HOSTILE}.", stalls)
+
+    faults = [{"kind": "seed_unresolved", "message": HOSTILE_VALUE}]
+    for count, more in ((3, ""), (4, " and 1 more")):
+        relayed = [{"addr": address(host), "name": f"web{host}"} for host in range(count)]
+        small_simulation.info = {"now": now + 901, "faults": faults, "relayed": relayed}
+        expect_verdict(
+            tab,
+            "suspect",
+            f"This node has the fault seed_unresolved. A link is blocked. {healthy}",
+            f"Fault seed_unresolved: {SANITIZED_VALUE}.",
+            f"Direct probes fail, and only relays reach web0, web1, web2{more}.",
+        )
+    check_layout(tab, "4-causes")
+    small_simulation.is_stalled = True
+    expect_verdict(tab, "down", "This node is not responding")

@@ -15,6 +15,9 @@ const EVENTS_MAX = 10000
 const NAME_CHARS_MAX = 64 // The node's history cuts longer names.
 const NAMES_MAX = 3 // More members than this are counted instead of named.
 const BURST_SECONDS = MINUTE // Events of one kind within this time are one entry.
+const LEADERLESS_SECONDS = 15 // A planned change of leader is much shorter.
+// How long a stall and a failed handler affect the headline: as long as their alerts can fire.
+const STALL_SECONDS = 15 * MINUTE, HANDLER_SECONDS = 30 * MINUTE
 
 // Problems first. `draining` is an alive member with a `drain` tag.
 const STATES = ['down', 'suspect', 'draining', 'left', 'alive']
@@ -33,6 +36,7 @@ const node = {
   lastEventId: '',
   version: '', // Changes when `members` must be fetched again.
   failure: '', // Why the latest poll failed.
+  leaderlessSince: null, // The first of the consecutive polls that have found no leader.
 }
 
 // ---- Text ----
@@ -63,6 +67,9 @@ function formatDuration(seconds) {
   const [size, unit] = units.find(([size]) => seconds >= size) ?? [1, 's']
   return `${Math.max(0, Math.floor(seconds / size))} ${unit}`
 }
+
+const formatAgo = time => `${formatDuration(node.info.now - time)} ago`
+const formatTimes = count => count == 1 ? 'once' : `${count} times`
 
 // ---- DOM ----
 
@@ -359,11 +366,14 @@ function memberLink(member) {
   return h('a', {key: idOf(member), href}, label(member))
 }
 
+const memberLinks = (members, max) => [
+  members.slice(0, max).map((member, index) => [index > 0 && ', ', memberLink(member)]),
+  members.length > max && ` and ${formatCount(members.length - max)} more`,
+]
+
 function describeEvent(entry) {
   if (entry.event == 'lost') return `${entry.missing ?? 'Some'} earlier events were lost`
-  if (entry.event == 'accused') {
-    return `Peers suspected this node ${entry.times == 1 ? 'once' : `${entry.times} times`}`
-  }
+  if (entry.event == 'accused') return `Peers suspected this node ${formatTimes(entry.times)}`
   if (entry.event == 'stalled') return `This node stalled for ${formatDuration(entry.seconds)}`
   const link = memberLink(entry.member)
   if (entry.event == 'user') {
@@ -401,10 +411,7 @@ function describeBurst(events) {
   }
   return h('details', {open: expanded.has(id) || undefined, ontoggle},
     h('summary', {}, event == 'down' ? stateBadge('down', text) : text),
-    expanded.has(id) && [
-      members.slice(0, LINES_MAX).map((member, index) => [index > 0 && ', ', memberLink(member)]),
-      members.length > LINES_MAX && ` and ${formatCount(members.length - LINES_MAX)} more`,
-    ])
+    expanded.has(id) && memberLinks(members, LINES_MAX))
 }
 
 // Lists groups of events, newest first.
@@ -458,17 +465,71 @@ function timeline(members, hasNames) {
   ]
 }
 
+// ---- Health of this node ----
+
+const lastStall = () => node.events.findLast(entry => entry.event == 'stalled')
+
+// Counts failed runs and dropped events. The exit code of a query's handler is only a response.
+const servesQueries = handler => handler.on.split(',').every(event => event.startsWith('query'))
+const countFailures = handler => handler.dropped + (servesQueries(handler) ? 0 : handler.failed)
+const failedLast = handler => handler.timed_out || (handler.code && !servesQueries(handler))
+
+// The node has totals and the last run, but not the time of the last failure.
+function isFailing(handler) {
+  const {on, runs, failed, last} = handler
+  // A failing `members` handler is a fault already.
+  if (on == 'members' || (last && node.info.now - last > HANDLER_SECONDS)) return false
+  return failedLast(handler) || countFailures(handler) > runs - failed
+}
+
+// Returns the problems of this node for the headline.
+function warnings() {
+  const {info} = node
+  const faults = [...(info.faults ?? []).map(fault => fault.kind), ...info.agent_fault_kinds ?? []]
+  return [
+    faults.length && `This node has the ${faults.length > 1 ? 'faults' : 'fault'} ${formatList(faults)}`,
+    node.leaderlessSince && `The election ${truncate(info.election.name)} has no leader`,
+    info.relayed && 'A link is blocked',
+    lastStall()?.time >= info.now - STALL_SECONDS && 'This node stalled recently',
+    info.handlers?.some(isFailing) && 'A handler is failing',
+  ].filter(Boolean)
+}
+
+function describeHandler({number, on, runs, failed, dropped, last, code, timed_out}) {
+  const outcome = timed_out ? 'timed out' : code ? `exited with ${code}` : 'succeeded'
+  const totals = `Handler ${number} (${on}): ${failed} of ${runs} runs failed`
+  return [totals, dropped > 0 && `, dropped events: ${dropped}`,
+    last && `. The last run ${outcome} ${formatAgo(last)}`]
+}
+
+// Returns the facts behind the warnings. Totals stay when their warning has ended.
+function causes() {
+  const {faults = [], election, relayed, rejected, stalled, handlers = []} = node.info
+  const isCandidate = ({state, tags}) =>
+    state != 'down' && state != 'left' && tags.get('election') == election.name
+  const stall = lastStall()
+  return [
+    ...faults.map(fault => `Fault ${fault.kind}: ${fault.message}`),
+    node.leaderlessSince &&
+      `Active candidates: ${node.members.filter(isCandidate).length}, for a quorum of ${election.quorum}`,
+    relayed && ['Direct probes fail, and only relays reach ', memberLinks(relayed, NAMES_MAX)],
+    rejected && `Datagrams were recently rejected: ${rejected}`,
+    stalled && [`This node stalled ${formatTimes(stalled)}`, stall && `, last ${formatAgo(stall.time)}`],
+    ...handlers.filter(handler => countFailures(handler) || failedLast(handler)).map(describeHandler),
+  ].filter(Boolean)
+}
+
 // ---- Rendering: sections ----
 
 // Returns the state that styles the headline, and its text.
 function verdict() {
-  const {info, failure} = node
+  const {info, failure, leaderlessSince} = node
   if (failure) return ['down', 'This node is not responding']
   const [state, text] = membershipVerdict()
-  const faults = [...(info.faults ?? []).map(fault => fault.kind), ...info.agent_fault_kinds ?? []]
-  if (!faults.length) return [state, text]
-  const summary = `This node has the ${faults.length > 1 ? 'faults' : 'fault'} ${formatList(faults)}`
-  return [state == 'down' ? state : 'suspect', `${summary}. ${text}`]
+  const problems = warnings()
+  if (!problems.length) return [state, text]
+  const hasLostLeader = leaderlessSince && info.now - leaderlessSince >= LEADERLESS_SECONDS
+  return [state == 'down' || hasLostLeader ? 'down' : 'suspect', [...problems, text].join('. ')]
 }
 
 function membershipVerdict() {
@@ -510,8 +571,8 @@ function renderHeader() {
   patch($('outage'), outage)
   patch($('detail-outage'), outage && `${text}. ${outage}`)
   if (!info) return
-  const sync = info.agreed &&
-    `Last in sync with a peer ${formatDuration(info.now - info.agreed)} ago.`
+  patch($('causes'), !failure && causes().map(cause => h('p', {}, cause, '.')))
+  const sync = info.agreed && `Last in sync with a peer ${formatAgo(info.agreed)}.`
   patch($('source'),
     `View from ${label(info)}`, info.cluster && ` in cluster ${truncate(info.cluster)}`, '. ',
     !failure && (info.not_ready ? `Not ready: ${info.not_ready}.` : sync))
@@ -746,7 +807,10 @@ async function refresh() {
   const isCurrent = version == node.version && !node.members.some(member => member.pending)
   const members = isCurrent ? node.members
     : JSON.parse(await get('v1/members')).members.map(parseMember)
-  Object.assign(node, {info, members, events, lastEventId, version, failure: ''})
+  // There may have been a leader during a long gap between polls.
+  const since = info.now - known.info?.now < LEADERLESS_SECONDS ? known.leaderlessSince : null
+  const leaderlessSince = info.election && !info.election.leader ? since ?? info.now : null
+  Object.assign(node, {info, members, events, lastEventId, version, leaderlessSince, failure: ''})
 }
 
 async function poll() {

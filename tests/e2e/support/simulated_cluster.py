@@ -27,6 +27,8 @@ class Simulation(ThreadingHTTPServer):
         """Starts over with members that joined 50 minutes ago."""
         with self.lock:
             self.started = time.time() - 3000
+            # Adds or replaces fields of `/v1/info`.
+            self.info: dict[str, Any] = {}
             self.events: list[dict[str, Any]] = []
             self.members: list[dict[str, Any]] = []
             for number in range(size):
@@ -58,7 +60,8 @@ class Simulation(ThreadingHTTPServer):
             return 503, '{"error":{"code":"stalled"}}'
         if path == "/cluster/v1/info":
             info = {"addr": self.members[0]["addr"], "name": "node0", "ready": True}
-            return 200, json.dumps(info | {"started": self.started, "now": time.time()})
+            info |= {"version": "1.2.3", "started": self.started, "now": time.time()}
+            return 200, json.dumps(info | self.info)
         if path == "/cluster/v1/members":
             return 200, json.dumps({"members": self.members})
         if path == "/cluster/v1/events":
