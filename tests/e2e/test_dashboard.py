@@ -392,6 +392,7 @@ def test_large_cluster(browser: Browser, simulation: Simulation) -> None:
     browser.expect(":focus", "Next")
     expect_line(browser, "#log li", "600 members went down")
     expect_line(browser, "#log li", "earlier events were lost")
+    expect_line(browser, "#timeline p", "^Known only since .*, because events were lost")
     assert browser.texts(NAMES)[0] == "node4025"
     browser.click("#by option[value='rack']")
     assert browser.texts("#groups .state") == ["40 of 40 down"] * 12
@@ -727,3 +728,43 @@ def test_causes(tab: Browser, small_simulation: Simulation) -> None:
     check_layout(tab, "4-causes")
     small_simulation.is_stalled = True
     expect_verdict(tab, "down", "This node is not responding")
+
+
+def test_history_after_restart(tab: Browser, pods: Pods) -> None:
+    pods.start("db1", 2)
+    pods.start("web1", 3)
+    pods.stop(3, signal.SIGTERM, until="left")
+    tab.open(f"{URL}#range=24h")
+    tab.expect("#timeline a", "web1")
+    pods.stop(2)
+    pods.start("db1", 2)
+    known = f"Known only since {shown_time(tab, call(f'{URL}v1/info')['started'])}"
+    known += ", when this node started."
+    tab.expect("#timeline p", known, "No failures or departures")
+    tab.click(NAMES)
+    expect_line(tab, "#detail p", f"^{known}$")
+
+
+def shown_time(browser: Browser, seconds: float) -> str:
+    return browser.evaluate(f"formatTime({seconds})")
+
+
+def test_history_with_gaps(tab: Browser, small_simulation: Simulation) -> None:
+    """The note appears only if the range is not covered, and no lane crosses a gap."""
+    now = int(time.time())
+    for seconds, notes in ((599, 2), (600, 1)):
+        small_simulation.started = now - seconds
+        small_simulation.info = {"now": now}
+        tab.open(f"{SIMULATED_URL}?{seconds}#range=10m")
+        expect_line(tab, "#timeline p", "^No failures")
+        assert len(tab.texts("#timeline p")) == notes
+
+    # node1 is suspected before the gap, and goes down in it.
+    small_simulation.change(range(1, 2), "suspect", "suspect", 300)
+    tab.expect("#timeline a", "node1")
+    with small_simulation.lock:
+        small_simulation.members[1].update(state="down", since=now - 200)
+        small_simulation.events.append({"time": now - 100, "event": "lost", "missing": 7})
+    known = f"Known only since {shown_time(tab, now - 100)}, because events were lost."
+    tab.expect("#timeline p", known)
+    assert lanes(tab, "#timeline") == {"node1": ["down"]}

@@ -335,13 +335,17 @@ const membersOf = events => [...new Map(events.map(({member}) => [idOf(member), 
 const stateChanges = cached(events =>
   Map.groupBy(events.filter(entry => entry.event in STATE_AFTER), entry => idOf(entry.member)))
 
+// Returns the time since which the history has no gap.
+const knownSince = () => node.events.findLast(entry => entry.event == 'lost')?.time ?? node.info.started
+
 // Returns the periods `{state, from, to}` of a member since `start`, as far as they are known.
 function periods(member, start) {
-  const listed = findMember(member), events = stateChanges(node.events).get(idOf(member)) ?? []
+  // A state from before a gap may have ended in it.
+  const since = knownSince(), listed = findMember(member)
+  const events = stateChanges(node.events).get(idOf(member))?.filter(({time}) => time >= since) ?? []
   const changes = events.map(({time, event}) => ({state: STATE_AFTER[event], from: time}))
   if (events.length) {
-    const [oldest] = node.events, from = oldest.event == 'lost' ? oldest.time : node.info.started
-    changes.unshift({state: STATE_BEFORE[events[0].event], from})
+    changes.unshift({state: STATE_BEFORE[events[0].event], from: since})
   } else {
     changes.push({state: listed?.state.replace('draining', 'alive'), from: listed?.since})
   }
@@ -431,6 +435,14 @@ function tagList(tags) {
     shown.slice(0, ROW_TAGS_MAX).map(tag => h('span', {class: 'tag'}, formatTag(tag))),
     shown.length > ROW_TAGS_MAX && muted(`+${shown.length - ROW_TAGS_MAX}`),
   ]
+}
+
+// Says since when the history is known, if that is less than the selected range.
+function historyLimit() {
+  const since = knownSince()
+  if (node.info.now - since >= RANGES.get(selectedRange()).seconds) return null
+  const reason = since == node.info.started ? 'when this node started' : 'because events were lost'
+  return note(`Known only since ${formatTime(since)}, ${reason}.`)
 }
 
 // Draws one lane for each member, with an axis and a legend.
@@ -689,6 +701,7 @@ function renderHistory() {
   const affected = membersOf([...down.map(member => ({member})), ...incidents.reverse()])
   const shown = affected.slice(0, LANES_MAX)
   patch($('timeline'),
+    historyLimit(),
     shown.length ? timeline(shown, true) : note('No failures or departures'),
     shown.length < affected.length &&
       note(`${shown.length} of ${formatCount(affected.length)} affected members.`))
@@ -719,6 +732,7 @@ function renderDetail() {
         : note(member.pending ? 'Not received yet' : 'None'),
     ] : note('This node does not list this member.'),
     h('h3', {}, 'History'),
+    historyLimit(),
     timeline([wanted], false),
     h('h3', {}, 'Events'),
     eventList(events.map(entry => [entry])))

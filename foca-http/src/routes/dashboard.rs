@@ -29,7 +29,7 @@ const PAGE: &str = concat!(
 /// Content security policy that allows only the dashboard's own script and style, identified by
 /// their hashes, and requests to this server.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; \
-    script-src 'sha256-GB5jmayY6Ey0x3vArjpfOzcVVsg/e1dudQX8h4qWGJo='; style-src 'sha256-PD71G8R8TSuZpGfg0a6JOgrZW0GmKuOP9kna3pry9lc='; \
+    script-src 'sha256-pcY6tmkITBmtC8RSHuyK7+zFgpLGobAiB8lnTLv+o/Q='; style-src 'sha256-PD71G8R8TSuZpGfg0a6JOgrZW0GmKuOP9kna3pry9lc='; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 pub(crate) fn dashboard() -> Response<Body> {
