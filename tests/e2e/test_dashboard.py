@@ -282,6 +282,10 @@ def test_detail(browser: Browser) -> None:
     history = browser.texts("#detail li div")
     assert history[0].startswith("web10 went down") and history[-1] == "web10 joined", history
     assert "web10 is suspected" not in history, history
+    # Beside other text, colour alone does not mark a link.
+    links = "[...document.querySelectorAll('li a, #rows a:not(:only-child)')]"
+    styles = browser.evaluate(f"{links}.map(link => getComputedStyle(link).textDecorationLine)")
+    assert set(styles) == {"underline"}
     check_layout(browser, "5-detail")
     browser.press(ESCAPE)
     browser.expect("#detail")
@@ -309,6 +313,8 @@ def test_stopped_agent(browser: Browser, cluster: Cluster) -> None:
         assert not {"alive", "down"} & set(browser.texts("#rows .state"))
         assert "was alive" in browser.texts("#rows .state")
         assert browser.evaluate("getComputedStyle(main).filter") == "grayscale(1)"
+        # Fading would leave too little contrast.
+        assert browser.evaluate("getComputedStyle(main).opacity") == "1"
 
     def expect_recovery() -> None:
         browser.expect("#outage")
@@ -617,6 +623,7 @@ def test_lost_quorum(tab: Browser, pods: Pods) -> None:
     pods.start("web1", 4)
     tab.open(URL)
     tab.expect("h1.alive", "All 3 members answer")
+    expect_line(tab, "#source", r" The leader is db[12]\. ")
     pods.stop(3, signal.SIGTERM, until="left")
     tab.expect("h1.down", "The election cron has no leader. 2 members answer; db2 has left")
     assert tab.texts("#causes p")[0] == "Active candidates: 1, for a quorum of 2."
@@ -768,3 +775,51 @@ def test_history_with_gaps(tab: Browser, small_simulation: Simulation) -> None:
     known = f"Known only since {shown_time(tab, now - 100)}, because events were lost."
     tab.expect("#timeline p", known)
     assert lanes(tab, "#timeline") == {"node1": ["down"]}
+
+
+def test_header(tab: Browser, small_simulation: Simulation) -> None:
+    election = {"name": "cron", "quorum": 1, "leader": {"addr": address(3), "name": HOSTILE}}
+    small_simulation.info = {"cluster": "prod", "election": election}
+    tab.send(
+        "goog/cdp/execute", cmd="Emulation.setTimezoneOverride", params={"timezoneId": "Asia/Tokyo"}
+    )
+    tab.open(SIMULATED_URL)
+    view, rest = "View from node0 in cluster prod. ", " Version 1.2.3. Time zone: Asia/Tokyo."
+    tab.expect("#source", f"{view} The leader is {HOSTILE}.{rest}")
+    assert tab.evaluate("document.title") == "prod: All 4 members answer"
+    small_simulation.is_stalled = True
+    tab.expect("#source", view + rest)
+
+
+def test_selection(tab: Browser, small_simulation: Simulation) -> None:
+    """Selected rows keep their tags apart, and stay selected while another row passes them."""
+    tab.open(f"{SIMULATED_URL}#q=node&sort=-state")
+    tab.expect(NAMES, "node2", "node1", "node0")
+    # Backwards, from the end of node0 to the start of node1.
+    ends = "rows.rows[2], rows.rows[2].cells.length, rows.rows[1], 0"
+    tab.evaluate(f"getSelection().setBaseAndExtent({ends})")
+    selected = r"node1\s.*zone=b rack=r0 role=web\s+node0\s.*zone=a rack=r0 role=web\s*"
+    for event, state, names in (
+        ("suspect", "suspect", ("node1", "node0", "node2")),
+        ("refuted", "alive", ("node2", "node1", "node0")),
+    ):
+        small_simulation.change(range(2, 3), event, state, 0)
+        tab.expect(NAMES, *names)
+        assert re.fullmatch(selected, tab.evaluate("getSelection().toString()"), re.DOTALL)
+
+    # Selected rows can still change their own order.
+    small_simulation.change(range(1, 2), "suspect", "suspect", 0)
+    tab.expect(NAMES, "node2", "node0", "node1")
+
+
+def test_generated_names(tab: Browser, small_simulation: Simulation) -> None:
+    """The timeline shows the end of a name, where those of one deployment differ."""
+    small_simulation.members[1]["name"] = name = "checkout-api-7d9f8b6c5-x2k4p"
+    small_simulation.crash(range(1, 2), 60)
+    tab.open(SIMULATED_URL)
+    tab.expect("#timeline a", name)
+    for width in (360, 1280):
+        tab.emulate(width, 900)
+        link = "document.querySelector('#timeline a')"
+        assert tab.evaluate(f"{link}.scrollWidth <= {link}.clientWidth"), width
+    check_layout(tab, "4-generated-names")

@@ -58,6 +58,7 @@ const timeFormat = options => {
   return time => format(time * 1000)
 }
 const DATE = {month: 'short', day: 'numeric'}, CLOCK = {hour: '2-digit', minute: '2-digit'}
+const TIME_ZONE = new Intl.DateTimeFormat().resolvedOptions().timeZone
 const formatDate = timeFormat(DATE)
 const formatClock = timeFormat(CLOCK)
 const formatTime = timeFormat({...DATE, ...CLOCK, second: '2-digit'})
@@ -100,7 +101,10 @@ function patch(parent, ...children) {
   for (const child of [...parent.childNodes]) if (!wanted.has(child)) child.remove()
   let next = parent.firstChild
   for (const child of wanted) {
-    if (child == next) next = next.nextSibling
+    // Moving a node would end a selection in it, so the siblings before it move instead.
+    const isAhead = child.isConnected &&
+      next?.compareDocumentPosition(child) & Node.DOCUMENT_POSITION_FOLLOWING
+    if (child == next || (isAhead && getSelection().containsNode(child, true))) next = child.nextSibling
     else parent.insertBefore(child, next)
   }
 }
@@ -432,7 +436,8 @@ function eventList(groups) {
 function tagList(tags) {
   const shown = tags.filter(([key]) => key != 'name')
   return [
-    shown.slice(0, ROW_TAGS_MAX).map(tag => h('span', {class: 'tag'}, formatTag(tag))),
+    // Unlike a margin, a space also separates the tags when they are copied.
+    shown.slice(0, ROW_TAGS_MAX).map(tag => [h('span', {class: 'tag'}, formatTag(tag)), ' ']),
     shown.length > ROW_TAGS_MAX && muted(`+${shown.length - ROW_TAGS_MAX}`),
   ]
 }
@@ -574,7 +579,7 @@ function membershipVerdict() {
 
 function renderHeader() {
   const {info, failure} = node, [state, text] = verdict()
-  document.title = sanitize(text)
+  document.title = sanitize(info?.cluster ? `${truncate(info.cluster)}: ${text}` : text)
   document.body.classList.toggle('stale', Boolean(failure))
   $('verdict').className = `state ${state}`
   patch($('verdict'), text)
@@ -585,9 +590,12 @@ function renderHeader() {
   if (!info) return
   patch($('causes'), !failure && causes().map(cause => h('p', {}, cause, '.')))
   const sync = info.agreed && `Last in sync with a peer ${formatAgo(info.agreed)}.`
+  const leader = info.election?.leader
   patch($('source'),
     `View from ${label(info)}`, info.cluster && ` in cluster ${truncate(info.cluster)}`, '. ',
-    !failure && (info.not_ready ? `Not ready: ${info.not_ready}.` : sync))
+    !failure && (info.not_ready ? `Not ready: ${info.not_ready}.` : sync),
+    !failure && leader && [' The leader is ', memberLink(leader), '.'],
+    ` Version ${info.version}. Time zone: ${TIME_ZONE}.`)
 }
 
 // The groups of a tag key, with the most failures first if not all of them fit.
