@@ -55,8 +55,9 @@ pub(crate) struct Entry {
     pub(crate) time: f64,
     #[serde(flatten)]
     pub(crate) kind: EventKind,
-    #[serde(skip_serializing_if = "MemberSnapshot::is_absent")]
-    pub(crate) member: MemberSnapshot,
+    /// `None` for a gap in the history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) member: Option<MemberSnapshot>,
 }
 
 #[derive(Serialize)]
@@ -72,8 +73,8 @@ pub(crate) enum EventKind {
     Accused { times: u64 },
     /// The local process stalled.
     Stalled { seconds: u64 },
-    /// The recorder fell behind, and missed user events. The entry has no member.
-    Lost { missing: u64 },
+    /// The recorder or a client has missed events. `missing` is their number, if that is known.
+    Lost { missing: Option<u64> },
     /// An event of [`EventSink`](state_events::EventSink), such as `up`.
     #[serde(untagged)]
     State { event: &'static str },
@@ -83,7 +84,6 @@ pub(crate) enum EventKind {
 ///
 /// All are packed into one string of key-value pairs, in which the address and the name form the
 /// first pair. That saves two allocations per history entry.
-#[derive(Default)]
 pub(crate) struct MemberSnapshot(Box<str>);
 
 impl MemberSnapshot {
@@ -91,10 +91,6 @@ impl MemberSnapshot {
         let mut text = String::new();
         push_pair(&mut text, addr, name);
         Self([&*text, &tags.0].concat().into())
-    }
-
-    fn is_absent(&self) -> bool {
-        self.0.is_empty()
     }
 
     fn addr_and_name(&self) -> (&str, &str) {
@@ -157,6 +153,15 @@ impl Serialize for Tags {
 }
 
 impl Entry {
+    /// Returns an entry that reports a gap in the history.
+    pub(crate) fn lost(missing: Option<u64>) -> Self {
+        Self {
+            time: unix_seconds(SystemTime::now()),
+            kind: EventKind::Lost { missing },
+            member: None,
+        }
+    }
+
     /// Returns whether the member matches all `filters`. For a change of tags, either the old or the
     /// new ones may match, because a client must also learn that a member has stopped matching.
     pub(crate) fn matches(&self, filters: &[Filter]) -> bool {
@@ -166,7 +171,8 @@ impl Entry {
             return true;
         }
         // A gap may hide the events of any member.
-        self.member.is_absent() || Filter::all_accept(filters, |key| self.member.tag(key))
+        let member = self.member.as_ref();
+        member.is_none_or(|member| Filter::all_accept(filters, |key| member.tag(key)))
     }
 
     fn bytes(&self) -> usize {
@@ -179,7 +185,8 @@ impl Entry {
             | EventKind::Accused { .. }
             | EventKind::Stalled { .. } => 0,
         };
-        size_of::<Self>() + self.member.0.len() + payload_bytes
+        let member_bytes = self.member.as_ref().map_or(0, |member| member.0.len());
+        size_of::<Self>() + member_bytes + payload_bytes
     }
 }
 
@@ -287,7 +294,7 @@ mod tests {
             history.add(vec![Entry {
                 time: 0.0,
                 kind: EventKind::State { event: "up" },
-                member,
+                member: Some(member),
             }]);
         }
         let log = history.lock();
@@ -298,7 +305,10 @@ mod tests {
         );
         assert_eq!(log.written, 5_000);
         assert_eq!(
-            log.get(5_000).expect("newest entry").member.addr_and_name(),
+            log.get(5_000)
+                .and_then(|entry| entry.member.as_ref())
+                .expect("newest entry")
+                .addr_and_name(),
             ("10.0.0.1:4999", "")
         );
         assert!(log.get(log.first() - 1).is_none() && log.get(5_001).is_none());

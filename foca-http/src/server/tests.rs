@@ -112,7 +112,7 @@ fn stalled_stream_reports_lost_events() {
         history.add(vec![Entry {
             time: 0.0,
             kind: EventKind::State { event: "down" },
-            member,
+            member: Some(member),
         }]);
     }
     history.update(|log| log.is_closed = true);
