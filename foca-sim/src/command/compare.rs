@@ -10,7 +10,7 @@ use super::Outcome as CommandResult;
 use super::batch::run_seeds;
 use super::level::Level;
 use super::scenario_args::ScenarioArgs;
-use super::table::{counted, number, print};
+use super::table::{counted, number, preset, print, print_legend};
 use super::warnings::warn;
 use crate::print::json;
 
@@ -48,9 +48,10 @@ impl Args {
         }
 
         println!(
-            "{}, {} members, {}",
+            "{}, {} members, {} preset, {}",
             scenario.name,
             scenario.nodes,
+            preset(&scenario),
             counted(self.scenario_args.seeds, "run")
         );
         println!();
@@ -76,6 +77,7 @@ impl Args {
             rows.push(row);
         }
         print(&rows);
+        print_legend(&rows);
         Ok(ExitCode::SUCCESS)
     }
 }

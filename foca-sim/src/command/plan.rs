@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use foca_core::Config;
 use foca_sim::scenario::{
-    ALL_INFORMED, FIRST_DOWN, Figure, Outcome, Scenario, ScenarioError, summarise,
+    ALL_INFORMED, FIRST_DOWN, Figure, Outcome, Scenario, ScenarioError, Span, summarise,
 };
 use serde::Serialize;
 
@@ -12,7 +12,8 @@ use super::Outcome as CommandResult;
 use super::batch::{Runs, run_seeds};
 use super::level::Level;
 use super::memory;
-use super::table::{counted, number, print};
+use super::table::{counted, number, preset, print, print_legend, print_note};
+use super::warnings::{check_figures, time_to_adapt};
 use crate::print::json;
 
 /// Arguments of `foca-sim plan`.
@@ -40,7 +41,7 @@ pub(crate) struct Args {
 }
 
 const EXPLANATION: &str = "\
-    The first column is simulated, from --seeds runs with one crash each and several \
+    The first column is simulated, from --seeds runs with one silent host each and several \
     five-minute runs without failures. The second is the analytical prediction for plain SWIM \
     with the same settings. The last row is for agents, which have a secret, a name and tags. It \
     is simulated with up to 64 of them, and scaled as the protocol's own traffic is.";
@@ -68,19 +69,23 @@ struct Row {
 
 impl Args {
     pub(crate) fn run(self) -> CommandResult {
-        let crash = self.scenario("crash", &["duration=300s"])?;
-        let quiet = self.scenario("quiet", &["duration=300s"])?;
+        let crash = self.scenario("crash")?;
+        let quiet = self.scenario("quiet")?;
         let formulas = Formulas::new(&crash, &crash.config()?);
         let quiet_runs = quiet_runs(quiet.nodes);
 
         memory::announce([&crash], Level::Foca, self.seeds.max(quiet_runs));
         if !self.json {
+            let loss = crash.network.link.loss_percent;
             println!(
-                "{} members, {} % loss, {} preset: {}, {} of {}",
+                "{} members, {loss} % loss, {} preset",
                 crash.nodes,
-                crash.network.link.loss_percent,
-                self.preset,
+                preset(&crash)
+            );
+            println!(
+                "{} after {} of warm-up, {} of {}",
                 counted(self.seeds, "crash run"),
+                crash.warm_up,
                 counted(quiet_runs, "quiet run"),
                 quiet.duration
             );
@@ -89,6 +94,9 @@ impl Args {
 
         let quiet_outcomes = run_seeds(&quiet, Level::Foca, quiet_runs, "quiet")?;
         let crash_outcomes = run_seeds(&crash, Level::Foca, self.seeds, "crash")?;
+        check_figures(&crash, &crash_outcomes, |what| {
+            eprintln!("foca-sim: warning: {what}")
+        });
         let node_seconds: f64 = quiet_outcomes.iter().map(|run| run.seconds).sum();
         let quiet_node_hours = node_seconds * quiet.nodes as f64 / 3_600.0;
 
@@ -116,32 +124,40 @@ impl Args {
         Ok(ExitCode::SUCCESS)
     }
 
-    fn scenario(&self, name: &str, more: &[&str]) -> Result<Scenario, ScenarioError> {
+    fn scenario(&self, name: &str) -> Result<Scenario, ScenarioError> {
         let mut changes = vec![
             format!("nodes={}", self.nodes),
             format!("network.link.loss_percent={}", self.loss),
             format!("preset={}", self.preset),
+            "duration=300s".to_owned(),
         ];
-        changes.extend(more.iter().map(ToString::to_string));
-        changes.extend(self.changes.iter().cloned());
-        Scenario::shipped(name)?.with_changes(&changes)
+        changes.extend_from_slice(&self.changes);
+        let base = Scenario::shipped(name)?;
+
+        // The time to adapt depends on `--set`, which can in turn override it.
+        if let Some(needed) = time_to_adapt(&base.with_changes(&changes)?) {
+            changes.insert(0, format!("warm_up={}", needed.max(base.warm_up)));
+        }
+        base.with_changes(&changes)
     }
 }
 
 impl Estimates {
     fn show(&self, formulas: &Formulas) {
-        let mut rows = vec![["", "simulated", "plain SWIM (predicted)"].map(str::to_owned)];
+        let mut rows = vec![["", "simulated", "plain SWIM"].map(str::to_owned)];
         rows.extend(self.rows.iter().map(|row| {
             let formula = row.formula.map_or_else(String::new, number);
             [row.question.clone(), number(row.simulated), formula]
         }));
         print(&rows);
-        println!();
-        println!(
-            "A rate of 0 means that no such event occurred in {} simulated node-hours.",
+        print_legend(&rows);
+        print_note(&format!(
+            "A crash here is a silent host, as after a power loss. A crashed process, whose host \
+             stays up, is detected sooner: see `foca-sim run killed-process`. A rate of 0 means \
+             that no such event occurred in {} simulated node-hours.",
             number(self.quiet_node_hours)
-        );
-        println!("{}", formulas.explanation());
+        ));
+        print_note(&formulas.explanation());
     }
 }
 
@@ -208,7 +224,8 @@ fn quiet_rows(outcomes: &[Outcome], node_hours: f64, formulas: &Formulas) -> [Ro
 /// Under loss, traffic grows with the size, so the result is scaled as that of the protocol alone.
 fn agent_row(quiet: &Scenario, at_full_size: &Runs) -> Result<Row, ScenarioError> {
     let nodes = format!("nodes={}", quiet.nodes.min(AGENTS_SIMULATED_MAX));
-    let small = quiet.with_changes(&[nodes.as_str(), "warm_up=30s"])?;
+    let warm_up = format!("warm_up={}", quiet.warm_up.max(Span::from_secs(30)));
+    let small = quiet.with_changes(&[nodes, warm_up])?;
     let bytes = |runs: &Runs| runs.bytes_with_headers().mean;
     let mut simulated = bytes(&run_seeds(&small, Level::Agent, 1, "agents")?);
     if small.nodes < quiet.nodes {
@@ -278,11 +295,11 @@ impl Formulas {
 
     fn explanation(&self) -> String {
         format!(
-            "Plain SWIM: each member is probed once per {} s period on average, so a crash is\n\
-             suspected after e/(e-1) periods (SWIM, section 3.1). The suspicion timeout is {} s\n\
-             for {} members. A probe and its ack cost 2 datagrams per period. With {} indirect\n\
-             probes, a probe of a healthy member fails with probability {}, and all {} peers\n\
-             learn of the suspicion.",
+            "Plain SWIM is predicted: each member is probed once per {} s period on average, so a \
+             crash is suspected after e/(e-1) periods (SWIM, section 3.1). The suspicion timeout \
+             is {} s for {} members. A probe and its ack cost 2 datagrams per period. With {} \
+             indirect probes, a probe of a healthy member fails with probability {}, and all {} \
+             peers learn of the suspicion.",
             self.period_seconds,
             number(self.suspicion_seconds),
             self.nodes,

@@ -13,7 +13,7 @@ use super::level::LevelArgs;
 use super::memory;
 use super::paper::check_writable;
 use super::scenario_args::ScenarioArgs;
-use super::table::{counted, number, print};
+use super::table::{counted, number, preset, print, print_legend};
 use super::warnings::warn;
 use crate::print::json;
 
@@ -55,10 +55,12 @@ impl Args {
         let (level, seeds) = (self.level_args.level()?, self.scenario_args.seeds);
         memory::announce([&scenario], level, seeds);
         let runs = run_seeds(&scenario, level, seeds, &scenario.name)?;
-        warn("", &scenario, &source, &runs);
+        let warnings = warn("", &scenario, &source, &runs);
         let figures = runs.figures();
         if let Some(file) = &self.report {
-            let (faults, command) = (runs.faults.concat(), command_line());
+            // People share the report without the terminal's output.
+            let command = format!("{}\n{warnings}", command_line());
+            let faults = runs.faults.concat();
             let page = report::page_with_faults(&scenario, &runs, &faults, &figures, &command)?;
             std::fs::write(file, page)
                 .map_err(|error| format!("cannot write report {}: {error}", file.display()))?;
@@ -80,10 +82,7 @@ impl Args {
 fn list() -> CommandResult {
     for (name, _) in SHIPPED {
         let scenario = Scenario::shipped(name)?;
-        println!(
-            "{name:<16} {:>4} members  {}",
-            scenario.nodes, scenario.description
-        );
+        println!("{name:<21} {}", scenario.description);
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -94,12 +93,13 @@ fn show(scenario: &Scenario, runs: &[Outcome], figures: &[Figure]) {
         description => println!("{}: {description}", scenario.name),
     }
     println!(
-        "{} members, {} after {} of warm-up, {} from seed {}",
+        "{} members, {} after {} of warm-up, {} from seed {}, {} preset",
         scenario.nodes,
         report::watched(scenario, runs),
         scenario.warm_up,
         counted(runs.len() as u64, "run"),
-        scenario.seed
+        scenario.seed,
+        preset(scenario)
     );
     println!();
     let mut rows = vec![["", "mean", "median", "p99", "max", "never"].map(str::to_owned)];
@@ -113,6 +113,7 @@ fn show(scenario: &Scenario, runs: &[Outcome], figures: &[Figure]) {
         [report::label(figure.name), mean, median, p99, max, never]
     }));
     print(&rows);
+    print_legend(&rows);
 }
 
 /// Returns this process's command line, shell-quoted for the report.

@@ -11,7 +11,7 @@ use super::batch::run_seeds;
 use super::level::{Level, LevelArgs};
 use super::memory;
 use super::scenario_args::ScenarioArgs;
-use super::table::{number, print};
+use super::table::{number, print, print_legend};
 use super::warnings::warn;
 use crate::print::json;
 
@@ -147,6 +147,7 @@ fn show(columns: &[Column]) {
         rows.push(row);
     }
     print(&rows);
+    print_legend(&rows);
 }
 
 #[cfg(test)]

@@ -5,12 +5,19 @@
 use std::collections::BTreeSet;
 
 use foca_sim::scenario::{
-    Between, Fault, FaultSpan, Kind, LinkSpec, NetworkSpec, Pick, Scenario, Span,
+    Between, Detection, Fault, FaultSpan, Kind, LinkSpec, NetworkSpec, Outcome, Pick, Scenario,
+    Span, Start,
 };
 use toml::Table;
 
 use super::batch::Runs;
 use super::table::counted;
+
+/// The highest packet loss at which a fresh cluster detects a crash about as late as an old one.
+const ADAPTS_ABOVE_PERCENT: f64 = 15.0;
+
+/// How many probe periods members take to adapt their timeouts to a higher loss.
+const PERIODS_TO_ADAPT: u32 = 90;
 
 /// A scenario's file and overrides, which tell a key that was left out from one that has its
 /// default value.
@@ -32,25 +39,133 @@ impl Source {
     }
 }
 
-/// Prints the warnings about a scenario and its runs to stderr, each after `prefix`.
-pub(crate) fn warn(prefix: &str, scenario: &Scenario, source: &Source, runs: &Runs) {
-    let print = |what: String| eprintln!("foca-sim: warning: {prefix}{what}");
-    check_links(&scenario.network, source, print);
-    check_access(scenario, print);
+/// Prints the warnings about a scenario and its runs to stderr, each after `prefix`. Returns the
+/// printed text.
+pub(crate) fn warn(prefix: &str, scenario: &Scenario, source: &Source, runs: &Runs) -> String {
+    let mut text = String::new();
+    let mut add = |what: String| text += &format!("foca-sim: warning: {prefix}{what}\n");
+    check_links(&scenario.network, source, &mut add);
+    check_access(scenario, &mut add);
+    let mut ran_as_written = true;
     for (n, fault) in scenario.faults.iter().enumerate() {
         let problem = runs.faults.iter().find_map(|run| {
             let spans: Vec<_> = run.iter().filter(|span| span.fault == n).collect();
             missed_members(fault, &spans, scenario).or_else(|| cut_short(fault, &spans, scenario))
         });
         if let Some(what) = problem {
-            print(format!("faults.{n} ({}): {what}", fault.kind));
+            add(format!("faults.{n} ({}): {what}", fault.kind));
+            ran_as_written = false;
         }
     }
-    check_convergence(runs, print);
+
+    // Otherwise the figures mislead for the reason above, and these would only repeat it.
+    if ran_as_written {
+        check_figures(scenario, runs, &mut add);
+    }
+    check_convergence(runs, &mut add);
+    eprint!("{text}");
+    text
+}
+
+/// Returns how long members take to adapt to the network's packet loss, or `None` if that is too
+/// low to matter. Until then they detect a crash in as little as half the time, and send more.
+pub(crate) fn time_to_adapt(scenario: &Scenario) -> Option<Span> {
+    let network = &scenario.network;
+    let between = network.between.iter().map(|between| &between.link);
+    let on_link = between.chain([&network.link]).map(mean_loss_percent);
+    // A few lossy members do not slow down the others.
+    let shared = network
+        .access
+        .iter()
+        .filter(|it| 2 * it.members.len() > scenario.nodes);
+    let on_access = shared.map(|it| it.loss_in_percent + it.loss_out_percent);
+    let percent = on_link.fold(0.0, f64::max) + on_access.fold(0.0, f64::max);
+
+    let config = scenario.config().ok()?;
+    let adapts = percent > ADAPTS_ABOVE_PERCENT && config.detector.local_health.is_some();
+    adapts.then(|| Span(config.probe_period.saturating_mul(PERIODS_TO_ADAPT)))
+}
+
+fn mean_loss_percent(link: &LinkSpec) -> f64 {
+    let in_bursts = link.bursts.as_ref().map_or(0.0, |bursts| {
+        let (good, bad) = (bursts.good_mean.0, bursts.bad_mean.0);
+        bursts.loss_percent * bad.div_duration_f64(good + bad)
+    });
+    link.loss_percent + in_bursts
+}
+
+/// Warns about figures that reflect the scenario's limits, and not the protocol.
+pub(crate) fn check_figures(scenario: &Scenario, runs: &Runs, warn: impl FnMut(String)) {
+    let found = [
+        short_warm_up(scenario, runs),
+        no_observer(runs),
+        early_end(scenario, runs),
+    ];
+    found.into_iter().flatten().for_each(warn);
+}
+
+fn short_warm_up(scenario: &Scenario, runs: &Runs) -> Option<String> {
+    let needed = time_to_adapt(scenario)?;
+    let missing = needed.0.saturating_sub(scenario.warm_up.0);
+    let mut stops = runs.iter().flat_map(|run| &run.detections);
+    let is_early = stops.any(|stop| !stop.graceful && stop.at_seconds < missing.as_secs_f64());
+    // A cluster that starts with joins is meant to be fresh.
+    let skews_rates = scenario.start == Start::Known && missing > scenario.duration.0 / 4;
+    (is_early || skews_rates).then(|| {
+        format!(
+            "members have not adapted to the packet loss, so they detect failures sooner and send \
+             more than they will later; write `warm_up = \"{needed}\"`"
+        )
+    })
+}
+
+fn no_observer(runs: &Runs) -> Option<String> {
+    let count = lasting_stops(runs).count();
+    let unseen = lasting_stops(runs).filter(|stop| stop.unseen).count();
+    // Under churn, a member may stop before any peer knows it. That alone misleads nobody.
+    let is_deserted = |run: &Outcome| run.samples.last().is_some_and(|last| last.running == 0);
+    (unseen > 0 && (unseen == count || runs.iter().any(is_deserted))).then(|| {
+        format!(
+            "no running peer listed {unseen} of {count} stopped members, so the figures leave them \
+             out; select fewer with `members` (the default is all), or raise `warm_up`"
+        )
+    })
+}
+
+fn early_end(scenario: &Scenario, runs: &Runs) -> Option<String> {
+    let duration = scenario.duration;
+    let is_open = |stop: &&Detection| !stop.unseen && stop.all_seconds.is_none();
+    let open = lasting_stops(runs).filter(is_open).count();
+    // If a fault lasts for the whole run, a longer run would not converge either.
+    let has_ended = |span: &FaultSpan| span.end.is_none_or(|end| end < duration.0);
+    let unhealed = runs
+        .iter()
+        .zip(&runs.faults)
+        .filter(|(run, spans)| run.heal_seconds.is_none() && spans.iter().all(has_ended));
+    let what = match (open, unhealed.count()) {
+        (0, 0) => return None,
+        (0, count) => format!(
+            "views had not converged in {count} of {}",
+            counted(runs.len() as u64, "run")
+        ),
+        _ => format!(
+            "{open} of {} stopped members were still listed",
+            lasting_stops(runs).count()
+        ),
+    };
+    Some(format!(
+        "{what} at the end, which counts as `never`; raise `duration` from {duration}"
+    ))
+}
+
+/// Returns the crashes and leaves after which the member did not restart.
+fn lasting_stops(runs: &Runs) -> impl Iterator<Item = &Detection> {
+    let stops = runs.iter().flat_map(|run| &run.detections);
+    stops.filter(|stop| !stop.returned)
 }
 
 /// Warns if views diverged again, because the figures give only their first convergence.
-fn check_convergence(runs: &Runs, warn: impl Fn(String)) {
+fn check_convergence(runs: &Runs, mut warn: impl FnMut(String)) {
     let all = runs.iter().zip(&runs.last_heal_seconds);
     let diverged: Vec<(u64, f64)> = all
         .map(|(run, last)| (run, last.unwrap_or(f64::INFINITY)))
@@ -72,7 +187,7 @@ fn check_convergence(runs: &Runs, warn: impl Fn(String)) {
     ));
 }
 
-fn check_links(network: &NetworkSpec, source: &Source, warn: impl Fn(String)) {
+fn check_links(network: &NetworkSpec, source: &Source, mut warn: impl FnMut(String)) {
     let as_table = |link: &LinkSpec| Table::try_from(link).unwrap_or_default();
     let (chosen, plain) = (as_table(&network.link), as_table(&LinkSpec::default()));
     for (n, between) in network.between.iter().enumerate() {
@@ -109,7 +224,7 @@ fn replaces(later: &Between, earlier: &Between) -> bool {
     }
 }
 
-fn check_access(scenario: &Scenario, warn: impl Fn(String)) {
+fn check_access(scenario: &Scenario, mut warn: impl FnMut(String)) {
     let has_joins = scenario.faults.iter().any(|fault| fault.kind == Kind::Join);
     let mut covered = BTreeSet::new();
     for (n, access) in scenario.network.access.iter().enumerate() {

@@ -31,15 +31,21 @@ pub fn page_with_faults(
     figures: &[Figure],
     command: &str,
 ) -> Result<String, PlotError> {
+    let written = scenario.as_written().map(with_named_preset);
+    let preset = written
+        .as_ref()
+        .ok()
+        .and_then(|root| root.get("preset")?.as_str());
     let mut html = format!(
         "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <title>foca-sim: {name}</title>\n<style>{STYLE}</style>\n</head>\n<body>\n<h1>{name}</h1>\n\
-         <p>{description}</p>\n<p>{nodes} members, measured for {duration} after {warm_up} of warm-up, \
-         {runs} from seed {seed}.</p>\n<pre>{command}</pre>\n",
+         <p>{description}</p>\n<p>{nodes} members, {preset} preset, measured for {duration} after \
+         {warm_up} of warm-up, {runs} from seed {seed}.</p>\n<pre>{command}</pre>\n",
         name = escape(&scenario.name),
         description = escape(&scenario.description),
         nodes = scenario.nodes,
+        preset = escape(preset.unwrap_or_default()),
         duration = watched(scenario, runs),
         warm_up = scenario.warm_up,
         runs = match runs.len() {
@@ -53,7 +59,7 @@ pub fn page_with_faults(
     table(&mut html, figures);
     plots(&mut html, runs, faults)?;
 
-    let parameters = match scenario.as_written() {
+    let parameters = match written {
         Ok(root) => toml::to_string(&root).unwrap_or_else(|error| error.to_string()),
         Err(error) => error.to_string(),
     };
@@ -64,6 +70,15 @@ pub fn page_with_faults(
     );
     html.push_str("</body>\n</html>\n");
     Ok(html)
+}
+
+/// Restores the preset `fast`, which a scenario stores as `lan` with a setting.
+fn with_named_preset(mut root: toml::Value) -> toml::Value {
+    let settings = root.get_mut("settings").and_then(toml::Value::as_table_mut);
+    if let Some(preset) = settings.and_then(|settings| settings.remove("preset")) {
+        root["preset"] = preset;
+    }
+    root
 }
 
 fn table(html: &mut String, figures: &[Figure]) {
@@ -83,7 +98,7 @@ fn table(html: &mut String, figures: &[Figure]) {
         };
         let _ = writeln!(rows, "<td>{missing}</td></tr>");
     }
-    rows.push_str("</table>");
+    let _ = write!(rows, "</table>\n<p>{}</p>", include_str!("legend.txt"));
     section(html, "Results", &rows);
 }
 
@@ -92,6 +107,7 @@ fn rank(figure: &Figure) -> u8 {
     match figure.name {
         name if name == FIRST_DOWN || name.starts_with("all informed") => 0,
         "false Down: events" => 1,
+        "Down of paused members: declarations" if figure.max > 0.0 => 1,
         name if name.starts_with("busiest member") => 2,
         _ if figure.max != 0.0 => 3,
         _ => 4,
@@ -138,22 +154,32 @@ fn plots(html: &mut String, runs: &[Outcome], faults: &[FaultSpan]) -> Result<()
     ];
     let none = "No running, reachable member was declared down.";
     let plot = lines_unless_zero("declarations, members", &false_positives, faults, none)?;
-    section(html, "False positives, mean of all runs", &plot);
+    let paused = runs.iter().filter(|run| run.tallies.downs_of_paused > 0);
+    let note = match paused.count() {
+        0 => String::new(),
+        count => format!(
+            "<p><strong>A paused member was declared down in {count} of {} runs.</strong> That is \
+             counted apart from the following.</p>",
+            runs.len()
+        ),
+    };
+    section(html, "False positives, mean of all runs", &(note + &plot));
     Ok(())
 }
 
 /// Appends histograms of the detection times of permanent crashes.
 fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     let all = runs.iter().flat_map(|run| &run.detections);
-    let crashes: Vec<&Detection> = all
-        .filter(|crash| !crash.graceful && !crash.returned && !crash.unseen)
-        .collect();
+    let (unseen, crashes): (Vec<&Detection>, Vec<&Detection>) = all
+        .filter(|crash| !crash.graceful && !crash.returned)
+        .partition(|crash| crash.unseen);
     if crashes.is_empty() {
-        section(
-            html,
-            "Detection time",
-            "<p>No member crashed permanently.</p>",
-        );
+        let none = if unseen.is_empty() {
+            "<p>No member crashed permanently.</p>"
+        } else {
+            "<p>No running member listed those that crashed.</p>"
+        };
+        section(html, "Detection time", none);
         return Ok(());
     }
 
@@ -217,7 +243,8 @@ fn escape(text: &str) -> String {
 
 const STYLE: &str = ":root{color-scheme:light dark}\
     body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}\
-    pre{overflow-x:auto;padding:.6rem;border:1px solid #8886;border-radius:4px}\
+    section{overflow-x:auto}h1,p,pre{overflow-wrap:anywhere}\
+    pre{white-space:pre-wrap;padding:.6rem;border:1px solid #8886;border-radius:4px}\
     table{border-collapse:collapse}td,th{padding:.15rem .7rem;border-bottom:1px solid #8884;text-align:right}\
     td:first-child{text-align:left}svg{width:100%;height:auto}";
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use plotters::prelude::*;
 
+use super::number::number;
 use crate::scenario::FaultSpan;
 
 /// An error while drawing a plot.
@@ -38,22 +39,44 @@ pub(super) fn lines(
     let points = || lines.iter().flat_map(|line| &line.points);
     let end = points().map(|point| point.0).fold(1.0, f64::max);
     let top = points().map(|point| point.1).fold(0.0, f64::max);
-    let plot = draw((TIME, unit), (0.0..end, top, LABELS_MAX), |chart| {
-        mark(chart, faults.iter().map(|span| span.start), FAULT_START)?;
-        mark(chart, faults.iter().filter_map(|span| span.end), FAULT_END)?;
-        // Later lines are wider and drawn first, so equal lines are all visible.
-        for (n, (line, colour)) in lines.iter().zip(COLOURS).enumerate().rev() {
-            let style = match n {
-                0 => colour.stroke_width(2),
-                _ => colour.mix(0.5).stroke_width(6),
-            };
-            let series = LineSeries::new(line.points.iter().copied(), style);
-            chart.draw_series(series).map_err(failed)?;
-        }
-        Ok(())
-    })?;
+    let alternative = lines.iter().map(describe).collect::<Vec<_>>().join("; ");
+    let alternative = format!("Plot of {unit} over time. {alternative}");
+    let plot = draw(
+        &alternative,
+        (TIME, unit),
+        (0.0..end, top, LABELS_MAX),
+        |chart| {
+            mark(chart, faults.iter().map(|span| span.start), FAULT_START)?;
+            mark(chart, faults.iter().filter_map(|span| span.end), FAULT_END)?;
+            // Later lines are wider and drawn first, so equal lines are all visible.
+            for (n, (line, colour)) in lines.iter().zip(COLOURS).enumerate().rev() {
+                let style = match n {
+                    0 => colour.stroke_width(2),
+                    _ => colour.mix(0.5).stroke_width(6),
+                };
+                let series = LineSeries::new(line.points.iter().copied(), style);
+                chart.draw_series(series).map_err(failed)?;
+            }
+            Ok(())
+        },
+    )?;
     let caption = if faults.is_empty() { "" } else { CAPTION };
     Ok(legend(lines) + &plot + caption)
+}
+
+/// Summarizes a line for readers who cannot see it.
+fn describe(line: &Line<'_>) -> String {
+    let values = || line.points.iter().map(|point| point.1);
+    let [least, most, last] = [
+        values().reduce(f64::min),
+        values().reduce(f64::max),
+        values().next_back(),
+    ]
+    .map(|value| number(value.unwrap_or_default()));
+    format!(
+        "{}: from {least} to {most}, and {last} at the end",
+        line.name
+    )
 }
 
 /// Draws a vertical line at each of `times` that the plot shows.
@@ -100,7 +123,10 @@ pub(super) fn histogram(unit: &str, values: &[f64]) -> Result<String, PlotError>
     let top = counts.iter().copied().max().unwrap_or(0);
     // Avoid fractional labels on a count axis.
     let labels = LABELS_MAX.min(top as usize + 1);
+    let [least, most] = [f64::min, f64::max]
+        .map(|pick| number(values.iter().copied().reduce(pick).unwrap_or_default()));
     draw(
+        &format!("Histogram of {unit}, from {least} to {most}"),
         (unit, "crashes"),
         (0.0..end, f64::from(top), labels),
         |chart| {
@@ -122,7 +148,9 @@ type Chart<'a> = ChartContext<
     Cartesian2d<plotters::coord::types::RangedCoordf64, plotters::coord::types::RangedCoordf64>,
 >;
 
+/// Renders a chart. `alternative` is its text for screen readers, and is not escaped.
 fn draw(
+    alternative: &str,
     (across, up): (&str, &str),
     (width, top, labels): (std::ops::Range<f64>, f64, usize),
     content: impl FnOnce(&mut Chart<'_>) -> Result<(), PlotError>,
@@ -148,7 +176,11 @@ fn draw(
         root.present().map_err(failed)?;
     }
     // The plot scales with the page and uses the text colour of the page, dark or light.
-    let svg = svg.replacen("<svg width=\"760\" height=\"300\"", "<svg role=\"img\"", 1);
+    let svg = svg.replacen(
+        "<svg width=\"760\" height=\"300\"",
+        &format!("<svg role=\"img\" aria-label=\"{alternative}\""),
+        1,
+    );
     Ok(svg.replace("\"#010203\"", "\"currentColor\""))
 }
 

@@ -582,6 +582,108 @@ fn report_starts_with_the_main_figures_and_ends_with_zeros() {
     assert!(rows[3..].is_sorted_by_key(is_zero) && rows.last().is_some_and(is_zero));
 }
 
+/// Returns the stdout of a successful command.
+fn stdout_of(arguments: &[&str]) -> String {
+    let output = foca_sim(arguments);
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).expect("text")
+}
+
+/// Returns the report of `foca-sim run` with these arguments.
+fn report_of(arguments: &[&str]) -> String {
+    let file = ScenarioFile::new("page", b"");
+    stdout_of(&[&["run", "--report", file.path()], arguments].concat());
+    std::fs::read_to_string(&file.0).expect("a report")
+}
+
+#[test]
+fn plan_measures_a_cluster_that_has_adapted_to_the_loss() {
+    let detection = |more: &[&str]| {
+        let plan = ["plan", "--nodes=8", "--loss=35", "--seeds=200"];
+        let row = &json_of(&[&plan, more].concat())["rows"][2];
+        assert_eq!(row["question"], "crash: all informed, median, s");
+        row["simulated"].as_f64().expect("a time")
+    };
+    let (planned, settled) = (detection(&[]), detection(&["--set=warm_up=300s"]));
+    assert!(
+        (0.8..1.2).contains(&(planned / settled)),
+        "{planned} s for {settled}"
+    );
+}
+
+#[test]
+fn paused_member_that_is_declared_down_is_visible() {
+    let pause = "--set=faults=[{ kind = 'pause', for = '6s', members.count = 1 }]";
+    let run = [
+        "quiet",
+        "--nodes=5",
+        "--seeds=2",
+        "--set=duration=20s",
+        pause,
+    ];
+    const NOTE: &str = "A paused member was declared down in 2 of 2 runs.";
+    assert!(report_of(&run).contains(NOTE));
+    let tolerant = [&run[..], &["--set=pause_tolerance=10s"]].concat();
+    assert!(!report_of(&tolerant).contains("A paused member"));
+
+    // The manual's check for CI adds up the tallies that it names.
+    let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/SIMULATOR.md");
+    let manual = std::fs::read_to_string(manual).expect("the manual");
+    let check = manual.lines().find(|line| line.contains("jq -e"));
+    let keys = check.expect("a check").split(".tallies.").skip(1);
+    let downs = |arguments: &[&str]| -> u64 {
+        let tallies = &json_of(&[&["run"], arguments].concat())["runs"][0]["tallies"];
+        let count = |text: &str| tallies[text.split(' ').next()?].as_u64();
+        keys.clone().map(|it| count(it).expect("a tally")).sum()
+    };
+    assert_eq!([downs(&run), downs(&tolerant)], [4, 0]);
+}
+
+#[test]
+fn report_has_the_warnings_and_describes_its_plots() {
+    let page = report_of(&["crash", "--nodes=3", "--set=faults.0.members.count=3"]);
+    assert!(page.contains("warning: no running peer listed"), "{page}");
+    assert!(!page.contains("No member crashed"));
+
+    let page = report_of(&["crash", "--nodes=3"]);
+    assert!(page.contains("aria-label=\"Histogram of seconds from the crash"));
+    assert_eq!(
+        page.matches("<svg").count(),
+        page.matches("aria-label=").count()
+    );
+}
+
+#[test]
+fn output_names_the_preset_and_explains_its_terms() {
+    for preset in ["wan", "fast"] {
+        let set = format!("--set=preset={preset}");
+        let run = ["crash", "--nodes=3", &set];
+        let plan = stdout_of(&["plan", "--nodes=3", "--seeds=1", "--set=duration=40s", &set]);
+        assert!(plan.contains("silent host") && plan.contains("killed-process"));
+        for text in [
+            plan,
+            stdout_of(&[&["run"], &run[..]].concat()),
+            report_of(&run),
+        ] {
+            assert!(text.contains(&format!("{preset} preset")), "{text}");
+            assert!(!text.contains("lan preset") && !text.contains("&quot;lan&quot;"));
+            assert!(text.contains("\"All informed\" is"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn plan_and_list_fit_80_columns() {
+    let plan = ["plan", "--nodes=5", "--seeds=1", "--loss=12.5"];
+    for line in [&plan[..], &["run", "--list"]]
+        .map(stdout_of)
+        .concat()
+        .lines()
+    {
+        assert!(line.chars().count() <= 80, "{line}");
+    }
+}
+
 #[test]
 fn plan_works_with_settings_that_agents_cannot_use() {
     let plan = [

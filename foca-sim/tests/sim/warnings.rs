@@ -33,7 +33,9 @@ const PLACES: &str = "[network]\nplaces = [{ name = 'us' }, { name = 'eu' }]\n";
 
 #[test]
 fn links_that_lose_a_key() {
-    let lossy = format!("{PLACES}link.loss_percent = 20\nbetween = [{{ from = 'us', to = 'eu', ");
+    let lossy = format!(
+        "warm_up = '90s'\n{PLACES}link.loss_percent = 20\nbetween = [{{ from = 'us', to = 'eu', "
+    );
     assert_warns(
         &format!("{lossy}link.hops = 1 }}]"),
         "network.between.0.link does not inherit from network.link; write `loss_percent = 20.0`",
@@ -187,10 +189,72 @@ fn sweep_names_the_value() {
 }
 
 #[test]
-fn built_in_scenarios_cause_no_warning() {
-    // Faults do not depend on the protocol, which is nearly idle with these settings.
-    let idle = ["preset=simple", "probe_period=10m"];
+fn warm_up_is_too_short_for_the_loss() {
+    const EXPECTED: &str = "have not adapted to the packet loss";
+    let crash = "[[faults]]\nkind = 'crash'\nmembers.count = 1";
+    for network in [
+        "link.loss_percent = 16",
+        "access = [{ loss_in_percent = 8, loss_out_percent = 8 }]",
+        "link.bursts = { good_mean = '80ms', bad_mean = '20ms', loss_percent = 80 }",
+    ] {
+        let text = format!("ends_early = true\nnetwork.{network}\n{crash}");
+        assert_warns(&text, EXPECTED, "warm_up=90s");
+    }
+
+    let warns = |scenario, changes: &[&str]| {
+        let changes = [&["network.link.loss_percent=16"], changes].concat();
+        stderr(&["run", scenario, "--nodes=4"], &changes).contains(EXPECTED)
+    };
+    assert!(!warns("crash", &["network.link.loss_percent=15"]));
+    assert!(warns("crash", &["warm_up=88s"]));
+    assert!(warns("crash", &["warm_up=440s", "preset=wan"]));
+    assert!(!warns("crash", &["warm_up=9s", "preset=fast"]));
+    // Without a crash, only the rates are affected.
+    assert!(warns("quiet", &["warm_up=15s", "duration=299s"]));
+    assert!(!warns("quiet", &["warm_up=15s", "duration=300s"]));
+    assert!(!warns("bootstrap", &[]));
+}
+
+#[test]
+fn nobody_is_left_to_detect_a_crash() {
+    for within in ["0s", "20s"] {
+        assert_warns(
+            &format!("[[faults]]\nkind = 'crash'\nwithin = '{within}'"),
+            "stopped members, so the figures leave them out; select fewer",
+            "faults.0.members.count=1",
+        );
+    }
+}
+
+#[test]
+fn run_ends_before_the_result() {
+    assert_warns(
+        "settings.pause_tolerance = '60s'\n[[faults]]\nkind = 'crash'\nmembers.count = 1",
+        "1 of 1 stopped members were still listed at the end",
+        "duration=100s",
+    );
+    assert_warns(
+        "[[faults]]\nkind = 'partition'\nparts = 2\nfor = '29999ms'",
+        "views had not converged in 1 of 1 run at the end",
+        "duration=100s",
+    );
+    let plan = ["plan", "--nodes=3", "--seeds=1"];
+    assert!(stderr(&plan, &["pause_tolerance=10m"]).contains("raise `duration`"));
+}
+
+#[test]
+fn built_in_scenarios_warn_only_with_cause() {
     for (name, _) in SHIPPED {
-        assert_eq!(stderr(&["run", name], &idle), "", "{name}");
+        // In these, the faulty members may learn of a crash only once their fault has ended.
+        let needs_longer = ["lossy-crashes", "slow-crashes"].contains(name);
+        let changes: &[&str] = if needs_longer {
+            &["duration=400s"]
+        } else {
+            &[]
+        };
+        let warnings = stderr(&["run", name], changes);
+        // Overloaded members are declared down again while they work off their backlog.
+        let has_cause = |line: &str| name.starts_with("slow-") && line.contains("diverged again");
+        assert!(warnings.lines().all(has_cause), "{name}: {warnings}");
     }
 }
