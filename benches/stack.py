@@ -323,7 +323,8 @@ def pause(args: Args) -> Samples:
 
 
 def packet_loss(args: Args) -> contextlib.AbstractContextManager[None]:
-    return dropping(f"meta l4proto {{ udp, tcp }} numgen random mod 100 < {args.loss}")
+    # ICMP errors are lost too, as on a real link.
+    return dropping(f"numgen random mod 100 < {args.loss}")
 
 
 def loss(args: Args) -> Samples:
