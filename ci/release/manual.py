@@ -26,7 +26,7 @@ def linked_paths(path: Path) -> list[Path]:
 
 
 def main(directory: str) -> None:
-    pending = [ROOT / "README.md", *ROOT.glob("docs/*.md")]
+    pending = [ROOT / "README.md", *ROOT.glob("docs/**/*.md")]
     seen: set[Path] = set()
     while pending:
         path = pending.pop()
