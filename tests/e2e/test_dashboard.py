@@ -710,6 +710,28 @@ def test_handler_totals(tab: Browser, small_simulation: Simulation) -> None:
         assert len(tab.texts("#causes p")) == is_shown, fields
 
 
+def test_handler_with_a_long_past(tab: Browser, small_simulation: Simulation) -> None:
+    """Old successes hide no failure, and old failures do not keep the warning."""
+    start = int(time.time())
+    for seconds, runs, dropped, state in [
+        (0, 1000, 0, "alive"),
+        (10, 1001, 3, "suspect"),
+        (20, 1003, 3, "alive"),
+        (30, 1004, 5000, "suspect"),
+        (1830, 1005, 5000, "suspect"),
+        (1831, 1006, 5000, "alive"),
+    ]:
+        now = start + seconds
+        handler = {"number": 1, "on": "user", "failed": 0, "code": 0, "timed_out": False}
+        handler |= {"runs": runs, "dropped": dropped, "last": now}
+        small_simulation.info = {"now": now, "handlers": [handler]}
+        if seconds:
+            expect_line(tab, "#causes p", f"0 of {runs} runs failed")
+        else:
+            tab.open(SIMULATED_URL)
+        expect_line(tab, f"h1.{state}", "members answer")
+
+
 def test_causes(tab: Browser, small_simulation: Simulation) -> None:
     """A stall is a warning for 15 minutes. Rejected datagrams alone are none."""
     now, healthy = int(time.time()), "All 4 members answer"

@@ -491,12 +491,20 @@ const servesQueries = handler => handler.on.split(',').every(event => event.star
 const countFailures = handler => handler.dropped + (servesQueries(handler) ? 0 : handler.failed)
 const failedLast = handler => handler.timed_out || (handler.code && !servesQueries(handler))
 
-// The node has totals and the last run, but not the time of the last failure.
+// The node has only totals, so compare them between polls. `excess` is by how many the latest
+// failures outnumber the successes since, and `failedAt` is when the page last saw one.
+function trackFailures(handler, before, now) {
+  const balance = totals => totals ? countFailures(totals) - (totals.runs - totals.failed) : 0
+  handler.excess = Math.max(0, (before?.excess ?? 0) + balance(handler) - balance(before))
+  if (!before) handler.failedAt = handler.last ?? now
+  else handler.failedAt = countFailures(handler) > countFailures(before) ? now : before.failedAt
+}
+
 function isFailing(handler) {
-  const {on, runs, failed, last} = handler
+  const isRecent = time => node.info.now - time <= HANDLER_SECONDS
   // A failing `members` handler is a fault already.
-  if (on == 'members' || (last && node.info.now - last > HANDLER_SECONDS)) return false
-  return failedLast(handler) || countFailures(handler) > runs - failed
+  if (handler.on == 'members') return false
+  return (failedLast(handler) && isRecent(handler.last)) || (handler.excess > 0 && isRecent(handler.failedAt))
 }
 
 // Returns the problems of this node for the headline.
@@ -832,6 +840,9 @@ async function refresh() {
   // There may have been a leader during a long gap between polls.
   const since = info.now - known.info?.now < LEADERLESS_SECONDS ? known.leaderlessSince : null
   const leaderlessSince = info.election && !info.election.leader ? since ?? info.now : null
+  for (const [index, handler] of (info.handlers ?? []).entries()) {
+    trackFailures(handler, known.info?.handlers?.[index], info.now)
+  }
   Object.assign(node, {info, members, events, lastEventId, version, leaderlessSince, failure: ''})
 }
 
