@@ -159,14 +159,14 @@ fn glob_matches(globs: &str, value: &str) -> bool {
     filter.is_ok_and(|filter| filter.is_pattern() && filter.accepts(|_| value))
 }
 
-/// Returns a warning if two filters require different values of one tag, such as `role=web` and
+/// Returns a warning if one filter requires a value that another rules out, such as `role=web` and
 /// `role=db`. Two patterns are not compared.
 pub fn find_conflict(filters: &[Filter]) -> Option<String> {
     let required = filters.iter().filter(|filter| !filter.is_negated());
     let literals = required.clone().filter(|filter| !filter.is_pattern());
     // One literal for each tag is enough, because any other either equals it or conflicts with it.
     let literals: BTreeMap<_, _> = literals.rev().map(|it| (it.key(), it)).collect();
-    let (first, second) = required.clone().find_map(|other| {
+    let (first, second) = filters.iter().find_map(|other| {
         let literal = *literals.get(other.key())?;
         (!other.accepts(|_| literal.value())).then_some((literal, other))
     })?;
@@ -182,7 +182,7 @@ pub fn find_conflict(filters: &[Filter]) -> Option<String> {
     let fits = |it: &Filter| {
         it.is_pattern() || !it.value().is_empty() && !it.value().contains([',', '*', '='])
     };
-    if rivals.clone().all(fits) {
+    if !second.is_negated() && rivals.clone().all(fits) {
         let list = rivals.map(Filter::value).collect::<Vec<_>>().join(",");
         warning += &format!("; did you mean {:?}?", format!("{key}~{list}"));
     }
@@ -532,6 +532,7 @@ mod tests {
             ("role=a dc=b role=c role!=d role=e", Some("role~a,c,e")),
             ("role~db* role=web", Some("role~db*,web")),
             ("drain= drain=kernel", None),
+            ("role=web role!=web", None),
             ("role=web role=a,b", None),
             ("role=web role=w*", None),
             ("role=web role=a=b", None),
