@@ -127,7 +127,7 @@ fn no_observer(runs: &Runs) -> Option<String> {
     (unseen > 0 && (unseen == count || runs.iter().any(is_deserted))).then(|| {
         format!(
             "no running peer listed {unseen} of {count} stopped members, so the figures leave them \
-             out; select fewer with `members` (the default is all), or raise `warm_up`"
+             out; select fewer with `members` (the default is all), or let them join first"
         )
     })
 }

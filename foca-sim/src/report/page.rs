@@ -246,7 +246,8 @@ const STYLE: &str = ":root{color-scheme:light dark}\
     section{overflow-x:auto}h1,p,pre{overflow-wrap:anywhere}\
     pre{white-space:pre-wrap;padding:.6rem;border:1px solid #8886;border-radius:4px}\
     table{border-collapse:collapse}td,th{padding:.15rem .7rem;border-bottom:1px solid #8884;text-align:right}\
-    td:first-child{text-align:left}svg{width:100%;height:auto}";
+    td:first-child{text-align:left}svg{width:100%;height:auto}\
+    @media(max-width:30rem){table{font-size:.75rem}td,th{padding:.15rem .2rem}}";
 
 #[cfg(test)]
 mod tests {
