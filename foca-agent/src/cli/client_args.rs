@@ -237,7 +237,10 @@ pub(crate) struct LeadOptions {
 }
 
 #[derive(Args, Debug)]
-#[command(after_help = "Exits with 1 if no seed responds within 5 s. The agent keeps retrying.")]
+#[command(
+    after_help = "Exits with 1 if no seed responds within 5 s, or up to 18 s with a long list. The agent \
+    keeps retrying."
+)]
 pub(crate) struct JoinOptions {
     /// Seeds to add, as HOST, HOST:PORT or dnssrv+NAME.
     #[arg(value_name = "ADDR", required = true)]
