@@ -1,7 +1,7 @@
 //! `foca-agent join` with a whole subnet, in which most hosts are off.
 
 use std::io::Write as _;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::{fs, thread};
 
 use serde_json::json;
 
-use crate::support::client::TestCluster;
+use crate::support::client::{TestCluster, cli_output};
 use crate::support::harness::{HANG_TIMEOUT, command, run_to_completion};
 use crate::support::namespace::{is_isolated, run};
 
@@ -42,6 +42,30 @@ fn long_join_leaves_room_for_acks_and_finds_the_last_seed() {
             });
         }
     });
+}
+
+/// An agent's list is long whenever its state file has over 16 peers.
+#[test]
+fn short_join_repeats_its_request_to_a_known_seed() {
+    let cluster = TestCluster::new("short-join");
+    let (_agent, socket) = cluster.start("a", &[]);
+    let seeds = [(); 17].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a socket"));
+    let addrs = seeds
+        .each_ref()
+        .map(|seed| seed.local_addr().expect("an address").to_string());
+    seeds[0].set_nonblocking(true).expect("a socket");
+    let requests = |addrs: &[String]| {
+        assert_eq!(
+            cli_output(&socket, &format!("join {}", addrs.join(" "))).0,
+            1
+        );
+        std::iter::from_fn(|| seeds[0].recv(&mut [0; 2_000]).ok()).count()
+    };
+
+    // After the first command, the node's own rounds are seconds apart.
+    requests(&addrs);
+    let count = requests(&addrs[..1]);
+    assert!(count >= 4, "{count} requests");
 }
 
 /// Sends a request and disconnects, like a client under `timeout`.
