@@ -116,7 +116,7 @@ impl StatusService {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future ends the recording for good, so `/v1/events` gets no further events. The
+    /// Dropping the future ends the recording, so `/v1/events` gets no further events. The
     /// other routes keep working.
     #[cfg(feature = "server")]
     pub fn without_thread<I, C, B>(

@@ -82,7 +82,7 @@ def test_setup_decides_what_is_logged(run: Callable[..., Program], setup: str, c
     assert (program.returncode, out.count("query 'load' from")) == (0, count)
 
 
-# It replaces the node's UDP socket with a file, on which receiving fails for good.
+# It replaces the node's UDP socket with a file, on which receiving always fails.
 FAILED_SOCKET = """
 import contextlib, socket, threading
 

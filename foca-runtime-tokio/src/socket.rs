@@ -26,8 +26,8 @@ use crate::time::{TokioTime, current_runtime};
 /// That runtime must keep running: a current-thread runtime runs only inside its `block_on`.
 ///
 /// Stop the node before that runtime shuts down. Otherwise a driver that is polled elsewhere ends
-/// with an error, or panics in tokio's timer if it gets there first. It always does with
-/// [`Transports::Tcp`](crate::Transports::Tcp). Either way, the node stops and its waits end.
+/// with an error, or panics in tokio's timer. With [`Transports::Tcp`](crate::Transports::Tcp), it
+/// always panics. Either way, the node stops and its waits end.
 pub struct TokioIo {
     /// The socket for non-blocking reads and writes. Its duplicate, `reactor`, is only used to wait
     /// for readiness, because tokio's methods rely on cached readiness and miss a datagram that

@@ -19,7 +19,7 @@ pub(crate) struct FailureReports {
     pub(crate) statuses: BTreeMap<String, Status>,
     /// The name of the latest member at each address.
     names: BTreeMap<String, String>,
-    /// When each reused address last changed hands, in seconds since the Unix epoch.
+    /// When each reused address last got a new member, in seconds since the Unix epoch.
     reused: BTreeMap<String, f64>,
     /// Uptime in seconds of each alive member, by address.
     uptimes: BTreeMap<String, u64>,

@@ -1,4 +1,4 @@
-//! What commands, routes, files and handlers say about members whose addresses change hands.
+//! What commands, routes, files and handlers say about members whose addresses are reused.
 //!
 //! Each test sets up one situation, and then checks all [`SURFACES`] of the agent `ops`.
 

@@ -1,4 +1,4 @@
-//! A gossip socket that fails for good.
+//! A gossip socket that fails permanently.
 
 use crate::support::harness::{HANG_TIMEOUT, Process, launcher, reserved_addr};
 use crate::support::probe::has_tool;
