@@ -62,10 +62,11 @@ fn short_join_repeats_its_request_to_a_known_seed() {
         std::iter::from_fn(|| seeds[0].recv(&mut [0; 2_000]).ok()).count()
     };
 
-    // After the first command, the node's own rounds are seconds apart.
+    // Two commands outlast the join timeout, after which the node's own rounds are seconds apart.
     requests(&addrs);
+    requests(&addrs[..1]);
     let count = requests(&addrs[..1]);
-    assert!(count >= 4, "{count} requests");
+    assert!(count >= 5, "{count} requests");
 }
 
 /// Sends a request and disconnects, like a client under `timeout`.
