@@ -70,6 +70,26 @@ fn short_outage_costs_under_a_second() {
     assert_moves("lan", THREE, 0..1_000, 1, |it| it.cut(&[0], 3_000));
 }
 
+/// Each failed probe makes the leader ping its peers, so this fails if the pings get too few
+/// attempts for the rate of the probes.
+#[test]
+#[ignore = "slow simulation, which the gate runs"]
+fn lasting_loss_alone_rarely_stops_the_service() {
+    const LENGTH: u64 = 300_000;
+    let (mut total, mut without_copy) = (0, 0);
+    for seed in seeds(12) {
+        let figures = run(seed, "lan", THREE, |cluster| {
+            cluster.set_loss(40);
+            cluster.run(LENGTH);
+            cluster.set_loss(0);
+        });
+        assert_eq!(figures.overlap, 0, "seed {seed}");
+        total += LENGTH;
+        without_copy += figures.without_copy;
+    }
+    assert!(without_copy < total / 50, "{without_copy} of {total} ms");
+}
+
 #[test]
 fn rollout_in_the_worst_order_is_quick() {
     for pause in [3_000, 12_000] {
