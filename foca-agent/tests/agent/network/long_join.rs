@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::support::client::{TestCluster, cli_output};
 use crate::support::harness::{HANG_TIMEOUT, command, run_to_completion};
-use crate::support::namespace::{is_isolated, run};
+use crate::support::namespace::{is_isolated, replace_etc, run};
 
 /// Three quarters of Linux's default send buffer. Once that is full, no ack leaves.
 const QUEUED_BYTES_MAX: u64 = 156 * 1_024;
@@ -67,6 +67,34 @@ fn short_join_repeats_its_request_to_a_known_seed() {
     requests(&addrs[..1]);
     let count = requests(&addrs[..1]);
     assert!(count >= 5, "{count} requests");
+}
+
+#[test]
+fn repeated_long_join_contacts_every_name_again() {
+    if !is_isolated() {
+        return;
+    }
+    let cluster = TestCluster::new("named-join");
+    replace_etc(&cluster.directory, "hosts", "127.0.0.1 seed.test\n");
+    let (_agent, socket) = cluster.start("a", &[]);
+    // These take four of the node's rounds.
+    let seeds = [(); 50].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a socket"));
+    let mut line = "join".to_owned();
+    for seed in &seeds {
+        seed.set_nonblocking(true).expect("a socket");
+        line += &format!(" seed.test:{}", seed.local_addr().expect("bound").port());
+    }
+
+    // By the last command, the join timeout has passed, and the rounds are seconds apart.
+    for command in 1..=3 {
+        assert_eq!(cli_output(&socket, &line).0, 1);
+        let mut contacted = 0;
+        for seed in &seeds {
+            let requests = std::iter::from_fn(|| seed.recv(&mut [0; 2_000]).ok());
+            contacted += requests.count().min(1);
+        }
+        assert_eq!(contacted, seeds.len(), "command {command}");
+    }
 }
 
 /// Sends a request and disconnects, like a client under `timeout`.
