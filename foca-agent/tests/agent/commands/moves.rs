@@ -8,7 +8,10 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use foca_runtime_tokio::crypto::Plaintext;
+use foca_runtime_tokio::{Addresses, join};
 use serde_json::Value;
+use tokio::runtime::Runtime;
 
 use crate::support::client::{TestCluster, cli_output};
 use crate::support::harness::{Agent, TIMEOUT, poll_until, reserved_addr};
@@ -489,6 +492,48 @@ fn info_finds_an_unnamed_successor_by_its_address() {
     let info = scene.json(&format!("info {addr}"));
     assert_eq!(info["member"]["name"], "", "{info}");
     assert!(info["last_hour"]["down"].is_null(), "{info}");
+}
+
+/// Checks that `info` blames `web` for the probes that its crash made `ops` fail.
+fn assert_crash_has_failed_probes(scene: &Scene, addr: SocketAddr) {
+    scene.wait_for("web", addr, "down");
+    scene.ops.wait_until(TIMEOUT, "info has failed probes", || {
+        let info = scene.json("info web");
+        (items(&info["no_answer_to"]).len() == 1).then_some(())
+    });
+}
+
+#[test]
+fn info_keeps_the_failed_probes_of_a_member_that_publishes_its_name_later() {
+    let (scene, addr) = (Scene::new(&["--pause-tolerance=3s"]), reserved_addr());
+    let runtime = Runtime::new().expect("a runtime");
+    let addrs = Addresses::new()
+        .bind(&addr.to_string())
+        .and_then(|it| it.seeds([scene.ops.addr.to_string()]));
+    let joining = join(addrs.expect("addresses"), |config| {
+        config.cluster("moves").plaintext(Plaintext::Send)
+    });
+    let (node, task) = runtime.block_on(joining).expect("a node");
+    scene.wait_for("", addr, "alive");
+    node.set_tags([("name", "web")]).expect("a short tag");
+    scene.wait_for("web", addr, "alive");
+
+    node.stop();
+    runtime.block_on(task).expect("no panic").expect("no error");
+    assert_crash_has_failed_probes(&scene, addr);
+}
+
+#[test]
+fn info_keeps_the_failed_probes_of_a_member_that_restarts_with_a_name() {
+    let (scene, addr) = (Scene::new(&["--pause-tolerance=5m"]), reserved_addr());
+    let options = ["--cluster=moves", "-a", &scene.ops.addr.to_string()];
+    let directory = &scene.cluster.directory;
+    let mut unnamed = Agent::start(directory, "unnamed", &addr.to_string(), &options);
+    scene.wait_for("", addr, "alive");
+    unnamed.kill();
+
+    scene.add("web", addr, &[]).kill();
+    assert_crash_has_failed_probes(&scene, addr);
 }
 
 #[test]
