@@ -249,8 +249,12 @@ fn subreaper_survives_sigterm_and_its_death_stops_the_group() {
     if !is_isolated() {
         return;
     }
-    let wrapper = start(STUBBORN);
+    let wrapper = start(&format!("trap '' USR1; {STUBBORN}"));
     wrapper.wait_for("started");
+    // The command can run before the wrapper knows its ID, which forwarding a signal needs.
+    wrapper.signal("USR1");
+    wrapper.wait_for("passed SIGUSR1 on to the command");
+
     for name in ["TERM", "KILL"] {
         signal(processes("foca-agent _subreaper")[0], name);
     }
