@@ -7,14 +7,12 @@ use serde::Serialize;
 
 use crate::election::{Election, ElectionStatus};
 use crate::faults::{self, Fault};
-#[cfg(unix)]
-use crate::handlers::{HandlerInfo, Handlers};
+use crate::handlers::Handlers;
 use crate::peer_api::status::ActiveTuning;
 
 /// The parts of the agent that report on themselves.
 #[derive(Clone)]
 pub(crate) struct Extension {
-    #[cfg(unix)]
     pub(crate) handlers: Handlers,
     pub(crate) tuning: ActiveTuning,
     pub(crate) election: Option<Election>,
@@ -34,7 +32,7 @@ pub(crate) enum Audience {
 #[derive(Serialize)]
 struct Info {
     #[cfg(unix)]
-    handlers: Vec<HandlerInfo>,
+    handlers: Vec<crate::handlers::HandlerInfo>,
     tuning: ActiveTuning,
     #[serde(skip_serializing_if = "Option::is_none")]
     election: Option<ElectionStatus>,
@@ -67,9 +65,7 @@ impl Extension {
     }
 
     fn metrics(&self) -> String {
-        let mut text = String::new();
-        #[cfg(unix)]
-        text.push_str(&self.handlers.metrics());
+        let mut text = self.handlers.metrics();
         text.push_str(&crate::metrics::render());
         text.extend(self.election.as_ref().map(Election::metrics));
         text
