@@ -50,14 +50,16 @@ impl LossEvidence {
         self.lost_probes >= LOST_PROBES_MIN
     }
 
-    /// Returns the settings that replace the `usual` ones for a confirmation under loss.
-    pub(crate) fn adapt(&self, usual: Check) -> Check {
+    /// Returns the settings that replace the `usual` ones for a confirmation under loss, after it
+    /// has started `rounds`.
+    pub(crate) fn adapt(&self, usual: Check, rounds: u8) -> Check {
         let needed = self.rounds_needed * ROUNDS_NEEDED_FACTOR;
+        // Nearly all confirmations end within the added rounds, so asking every relay there would
+        // congest a slow uplink. The usual rounds follow in full, for members that few peers reach.
+        let is_added = rounds < usual.rounds.saturating_mul(ROUNDS_FACTOR - 1);
         Check {
             rounds: needed.max(usual.rounds.saturating_mul(ROUNDS_FACTOR)),
-            // Spread the relays over the rounds. Each takes four datagrams that must all arrive, so
-            // more of them would add little evidence, and could congest a slow uplink.
-            observers: usual.observers.div_ceil(ROUNDS_FACTOR),
+            observers: if is_added { 1 } else { usual.observers },
             ..usual
         }
     }
