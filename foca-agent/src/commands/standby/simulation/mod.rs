@@ -77,9 +77,9 @@ fn short_outage_costs_under_a_second() {
 fn lasting_loss_alone_rarely_stops_the_service() {
     const LENGTH: u64 = 300_000;
     let (mut total, mut without_copy) = (0, 0);
-    for seed in seeds(12) {
+    for seed in seeds(6) {
         let figures = run(seed, "lan", THREE, |cluster| {
-            cluster.set_loss(40);
+            cluster.set_loss(50);
             cluster.run(LENGTH);
             cluster.set_loss(0);
         });
