@@ -99,7 +99,7 @@ experiments! {
     "slow-150ms-1-of-100": "slow-100ms", SLOW_ONE, 20, SLOW;
     "slow-crashes": "slow-crashes", &[], 20, SLOW_CRASHES;
     "blocked-crashes": "blocked-crashes", &[], 60, &crashes_among(11.0, None);
-    "lossy-crashes": "lossy-crashes", &[], 60, &crashes_among(10.0, Some(522.0));
+    "lossy-crashes": "lossy-crashes", &[], 200, &crashes_among(10.0, Some(522.0));
     "cut-crashes": "cut-crashes", &[], 60, &crashes_among(10.0, Some(200.0));
     "starved-16-of-128": "starved", &[], 20, STARVED;
     "rolling-crash-restart-128": "rolling-crash-restart", &[], 10, ROLLING_CRASH_RESTART;
