@@ -162,6 +162,54 @@ fn lack_of_candidates_is_logged_once_a_minute() {
 }
 
 #[test]
+fn lack_of_candidates_is_not_logged_before_a_newcomers_tags_arrive() {
+    // The padding is too large to be pushed, so the tags arrive after the member.
+    let padding = "x".repeat(2_000);
+    for role in [Some("worker"), Some("web"), None] {
+        let log = Log::begin();
+        let is_logged = || log.text().contains("too few active members");
+        let mut cluster = Cluster::start(2, 0);
+        let tags = role.map(|role| [("role", role), ("padding", &*padding)]);
+        let newcomer = cluster.net.start(2, EPOCH + 6_000, |node| {
+            let node = node.config(Config::lan()).seeds([Net::addr(0)]);
+            node.tags(tags.into_iter().flatten())
+        });
+        cluster.members.push(newcomer);
+
+        // Member 1 withdraws as soon as it knows of its replacement.
+        let node = cluster.members[1].handle.clone();
+        let members = &mut cluster.members.iter_mut().collect::<Vec<_>>();
+        cluster
+            .net
+            .run_until(members, SECOND, |_| node.members_count() == 2);
+        cluster.set_tags(1, "drained", "");
+        assert!(cluster.elections[1].leader().is_none());
+        assert!(!is_logged(), "{role:?}");
+
+        cluster.run(Config::lan().handover_delay);
+        let _ = cluster.elections[1].leader();
+        assert_eq!(is_logged(), role != Some("worker"), "{role:?}");
+    }
+}
+
+#[test]
+fn lack_of_candidates_is_logged_at_once_if_no_newcomer_can_fill_the_quorum() {
+    let log = Log::begin();
+    let mut cluster = Cluster::start(2, 0);
+    let everyone = cluster.members[1].handle.election(|_| true).quorum(4);
+    let untagged = cluster.net.start(2, EPOCH + 6_000, |node| {
+        node.config(Config::lan()).seeds([Net::addr(0)])
+    });
+    cluster.members.push(untagged);
+    cluster.run(TICK);
+
+    // The filter accepts the newcomer, which must not count twice.
+    assert!(everyone.leader().is_none());
+    let text = log.text();
+    assert!(text.contains("candidates=3 quorum=4"), "{text}");
+}
+
+#[test]
 fn first_candidate_that_has_not_joined_the_election_is_logged() {
     let mut cluster = Cluster::start(3, 0);
     let log = Log::begin();
