@@ -70,6 +70,28 @@ fn short_join_repeats_its_request_to_a_known_seed() {
 }
 
 #[test]
+fn long_join_adds_new_addresses_beside_the_known_seeds() {
+    let cluster = TestCluster::new("added-join");
+    let (_agent, socket) = cluster.start("a", &[]);
+    let seeds = [(); 18].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a socket"));
+    let addrs = seeds
+        .each_ref()
+        .map(|seed| seed.local_addr().expect("an address").to_string());
+    for addrs in [&addrs[..1], &addrs[1..]] {
+        let line = format!("join {}", addrs.join(" "));
+        assert_eq!(cli_output(&socket, &line).0, 1);
+    }
+
+    // Only a seed that the agent kept gets requests once the command has ended.
+    let last = &seeds[17];
+    last.set_nonblocking(true).expect("a socket");
+    while last.recv(&mut [0; 2_000]).is_ok() {}
+    last.set_nonblocking(false).expect("a socket");
+    last.set_read_timeout(Some(HANG_TIMEOUT)).expect("a socket");
+    last.recv(&mut [0; 2_000]).expect("another request");
+}
+
+#[test]
 fn repeated_long_join_contacts_every_name_again() {
     if !is_isolated() {
         return;
