@@ -49,10 +49,7 @@ fn long_join_leaves_room_for_acks_and_finds_the_last_seed() {
 fn short_join_repeats_its_request_to_a_known_seed() {
     let cluster = TestCluster::new("short-join");
     let (_agent, socket) = cluster.start("a", &[]);
-    let seeds = [(); 17].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a socket"));
-    let addrs = seeds
-        .each_ref()
-        .map(|seed| seed.local_addr().expect("an address").to_string());
+    let (seeds, addrs) = silent_seeds(17);
     seeds[0].set_nonblocking(true).expect("a socket");
     let requests = |addrs: &[String]| {
         assert_eq!(
@@ -73,10 +70,9 @@ fn short_join_repeats_its_request_to_a_known_seed() {
 fn long_join_adds_new_addresses_beside_the_known_seeds() {
     let cluster = TestCluster::new("added-join");
     let (_agent, socket) = cluster.start("a", &[]);
-    let seeds = [(); 18].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a socket"));
-    let addrs = seeds
-        .each_ref()
-        .map(|seed| seed.local_addr().expect("an address").to_string());
+    let (seeds, addrs) = silent_seeds(18);
+
+    // The second list is long, because it has over 16 addresses.
     for addrs in [&addrs[..1], &addrs[1..]] {
         let line = format!("join {}", addrs.join(" "));
         assert_eq!(cli_output(&socket, &line).0, 1);
@@ -117,6 +113,16 @@ fn repeated_long_join_contacts_every_name_again() {
         }
         assert_eq!(contacted, seeds.len(), "command {command}");
     }
+}
+
+/// Returns sockets that never respond, and their addresses.
+fn silent_seeds(count: usize) -> (Vec<UdpSocket>, Vec<String>) {
+    let bind = |_| {
+        let seed = UdpSocket::bind("127.0.0.1:0").expect("a socket");
+        let addr = seed.local_addr().expect("an address").to_string();
+        (seed, addr)
+    };
+    (0..count).map(bind).unzip()
 }
 
 /// Sends a request and disconnects, like a client under `timeout`.
