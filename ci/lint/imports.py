@@ -3,7 +3,7 @@
 
 An import is any path to an item of the same crate, in a `use` or inline. It counts towards the
 file that defines the item, and towards each file with code of its own that re-exports it.
-Test code is ignored.
+Only code under a plain `#[cfg(test)]` is ignored.
 """
 
 import re
@@ -36,7 +36,6 @@ LAYERS = {
 
 IGNORED = r"""//[^\n]*|/\*.*?\*/|[bc]?r(\#*)".*?"\1|"(?:\\.|[^"\\])*"|'(?:\\.[^']*|[^'\\])'"""
 TOKEN = re.compile(rf"{IGNORED}|(?P<code>\w+|::|\S)", re.DOTALL)
-TEST_ATTRIBUTE = re.compile(r"#\[cfg\((all\(([^\]]*,)?)?test\b")
 ITEMS = {"const", "enum", "fn", "static", "struct", "trait", "type", "union"}
 
 Segments = list[str]
@@ -103,7 +102,7 @@ def parse(
     at = 0
     while at < len(tokens) - 1:
         token, name, end = tokens[at], tokens[at + 1], at + 1
-        if token == "#" and TEST_ATTRIBUTE.match("".join(tokens[at : group_end(tokens, end)])):
+        if token == "#" and "".join(tokens[at : group_end(tokens, end)]) == "#[cfg(test)]":
             end = item_end(tokens, at)
         elif token == "mod":
             end = group_end(tokens, at + 2)
@@ -217,7 +216,8 @@ def self_test() -> None:
         ("a/c.rs", "fn f() { g('\"', crate::a::b::Item::<u8>::new()); }", True),
         ("a/c.rs", "mod inline { use super::super::b::Item; }", True),
         ("a/c.rs", "#[cfg(test)] fn f<A, B>() {} use super::b::Item;", True),
-        ("a/c.rs", "#[cfg(all(test, unix))] mod tests { use crate::Renamed; }", False),
+        ("a/c.rs", "#[cfg(test)] mod tests { use crate::Renamed; }", False),
+        ("a/c.rs", "#[cfg(all(test, unix))] mod tests { use crate::Renamed; }", True),
         ("a/c.rs", '/// [`crate::Renamed`]\nconst A: &str = "crate::Renamed";', False),
         ("a/mod.rs", "use b::Item;", True),
         ("a/mod.rs", "use self::b::Item;", True),

@@ -6,7 +6,7 @@ use std::path::Path;
 use foca_http::StatusService;
 
 use crate::Failure;
-use crate::cli::args::AgentOptions;
+use crate::cli::run_args::AgentOptions;
 use crate::context::Context;
 use crate::util::ready::Ready;
 

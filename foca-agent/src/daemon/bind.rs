@@ -7,10 +7,11 @@ use foca_runtime_tokio::error::AddressError;
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Seed, TokioSockets, Transports};
 use tracing::{info, warn};
 
+use crate::cli::run_args::AgentOptions;
 use crate::daemon::node::bind_to;
 use crate::util::address::{self, invalid, unusable};
 use crate::util::member_names::members;
-use crate::{Failure, RunOptions, srv};
+use crate::{Failure, srv};
 
 const ANNOUNCE: &str = "-a/--announce";
 
@@ -25,7 +26,7 @@ pub(crate) struct Addresses {
 }
 
 impl Addresses {
-    pub(crate) fn parse(options: &RunOptions) -> Result<Self, Failure> {
+    pub(crate) fn parse(options: &AgentOptions) -> Result<Self, Failure> {
         let mut inner = foca_runtime_tokio::Addresses::new()
             .bind(&options.bind_addr)
             .map_err(|error| invalid("BIND_ADDR", error))?;
@@ -127,7 +128,7 @@ impl Addresses {
 
 /// Logs the listen address, the seeds and the number of peers saved in the state file.
 pub(crate) fn log_startup(
-    options: &RunOptions,
+    options: &AgentOptions,
     addresses: &Addresses,
     addr: SocketAddr,
     saved_peers: usize,

@@ -11,7 +11,7 @@ use foca_runtime_tokio::{Event, LogThrottle, MemberView, NodeId, Update};
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info, warn};
 
-use crate::cli::args::LogFormat;
+use crate::cli::run_args::LogFormat;
 use crate::util::member_names::{name, with_name};
 
 /// Maximum number of events logged per minute. The rest are counted in a summary line.

@@ -6,10 +6,11 @@ use std::io::{self, IsTerminal as _};
 
 use terminal_size::{Height, Width, terminal_size};
 
+use crate::Failure;
+use crate::cli::args::DemoOptions;
 use crate::commands::demo::style::{Colours, Line};
 use crate::logging::{enable_escape_codes, wants_colour};
 use crate::util::stdout::put;
-use crate::{DemoOptions, Failure};
 
 /// Terminal size to assume if the terminal does not report its size.
 const COLUMNS_DEFAULT: u16 = 80;
