@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches for deployments in which the current code fails, or does much worse than a release.
+"""Searches for deployments in which the current code fails, or does much worse than the release.
 
 Each case draws a cluster, a preset, a network, a load of tags and user events, and one everyday
 event, which ci/simulation/deployment simulates with each version. Every case must converge, and its
@@ -126,9 +126,8 @@ class Margin:
 
 @dataclass(frozen=True)
 class TradeOff:
-    """Figures that are worse than in a release on purpose, up to a ceiling."""
+    """Figures that are worse than in the release on purpose, up to a ceiling."""
 
-    release: str
     figures: list[str]
     applies: Callable[[Case], bool]
     ceiling: Callable[[Case], Margin]
@@ -210,6 +209,7 @@ RULES = [
     ),
 ]
 
+# Empty this list after each release.
 TRADE_OFFS: list[TradeOff] = []
 
 # docs/PERFORMANCE.md states these under "Sizing", and examples/firmware/README.md the last.
@@ -407,7 +407,7 @@ def worse_figures(case: Case, release: str, candidate: str) -> list[tuple[str, s
 
     def excuse(figure: str) -> str | None:
         for it in TRADE_OFFS:
-            is_listed = it.release == release and figure in it.figures and it.applies(case)
+            is_listed = figure in it.figures and it.applies(case)
             if is_listed and not is_worse(figure, it.ceiling(case)):
                 return f"trade-off: {it.reason}"
         return None
@@ -423,8 +423,7 @@ def has_failed(number: int, options: argparse.Namespace) -> bool:
     """Prints the findings of one case, and returns whether any of them has no excuse."""
     case = draw(number, options.agents)
     findings = broken_rules(case, options.candidate)
-    for release in options.releases:
-        findings += worse_figures(case, release, options.candidate)
+    findings += worse_figures(case, options.release, options.candidate)
     if findings:
         lines = [f"  {text}: {excuse or 'FAILED'}" for text, excuse in findings]
         print("\n".join([f"{number}: {case}", *lines]), flush=True)
@@ -434,9 +433,7 @@ def has_failed(number: int, options: argparse.Namespace) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument(
-        "releases",
-        nargs="*",
-        help="commits to compare with (default: the last release)",
+        "release", nargs="?", help="the commit to compare with (default: the last release)"
     )
     parser.add_argument(
         "--candidate", default="current", help="a commit to check instead of the working tree"
@@ -457,14 +454,14 @@ def main() -> int:
     options = parser.parse_args()
     if min(options.cases, options.jobs) < 1 or options.agents is not None and options.agents < 2:
         parser.error("a search needs at least one case, one job and two agents")
-    options.releases = options.releases or output("ci/compat/released").split()[-1:]
+    options.release = options.release or output("ci/compat/released")
 
-    for version in [*options.releases, options.candidate]:
+    for version in [options.release, options.candidate]:
         build(version)
     numbers = range(options.first, options.first + options.cases)
     with ThreadPoolExecutor(options.jobs) as pool:
         failures = sum(pool.map(lambda number: has_failed(number, options), numbers))
-    print(f"{failures} of {options.cases} cases have failed beside {', '.join(options.releases)}")
+    print(f"{failures} of {options.cases} cases have failed beside {options.release}")
     return int(failures > 0)
 
 
