@@ -203,10 +203,7 @@ pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
 }
 
 /// Configures a node that already knows `others` and uses member 0 as its seed.
-pub(crate) fn config(
-    node: usize,
-    others: impl Iterator<Item = usize>,
-) -> NodeConfig<NodeId, PostcardCodec> {
+pub(crate) fn config(node: usize, others: impl Iterator<Item = usize>) -> NodeConfig {
     NodeConfig::new(NodeId::numbered(node), PostcardCodec)
         .seeds([address(0)])
         .saved(others.map(|other| Member::alive(NodeId::numbered(other))))
@@ -237,7 +234,7 @@ impl Host {
         Self::from_config(config, now)
     }
 
-    pub(crate) fn from_config(config: NodeConfig<NodeId, PostcardCodec>, now: Instant) -> Self {
+    pub(crate) fn from_config(config: NodeConfig, now: Instant) -> Self {
         Self {
             node: Node::new(config, now).expect("a valid configuration"),
             learnt: Changed::new(),

@@ -1,5 +1,5 @@
 //! The agent's lasting faults, for `/metrics` and `foca-agent info`. Those of the node come from
-//! `Handle::faults`.
+//! `Handle::diagnostics`.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;

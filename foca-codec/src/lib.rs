@@ -53,6 +53,4 @@ pub use envelope::{CheckedEnvelope, ClusterTag};
 #[cfg(feature = "postcard")]
 pub use postcard_codec::PostcardCodec;
 #[cfg(feature = "sealed")]
-pub use sealed::{
-    KEYS_MAX, KeyId, KeyUse, KeysError, Plaintext, RECENT_MAX_DEFAULT, SealedEnvelope, SealingKey,
-};
+pub use sealed::{KEYS_MAX, KeyId, KeyUse, KeysError, Plaintext, SealedEnvelope, SealingKey};

@@ -70,7 +70,7 @@ mod own_runtime {
 
         // This never awaits, so a driver on this runtime would not get its turn.
         let start = Instant::now();
-        while first.members_count() == 0 || second.members_count() == 0 {
+        while first.members().is_empty() || second.members().is_empty() {
             assert!(start.elapsed() < Duration::from_secs(50), "timed out");
             std::thread::sleep(Duration::from_millis(10));
         }

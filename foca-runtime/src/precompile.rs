@@ -9,14 +9,14 @@ use std::task::{Context, Poll};
 
 use crate::io::Instant;
 use crate::io::adapter::Io;
-use crate::{NodeConfig, NodeId, PostcardCodec, start};
+use crate::{NodeConfig, start};
 
 /// A pointer to a function that starts a default node. The function is never called, but this
 /// `#[used]` static forces the compiler to instantiate it.
 #[used]
-static MEMBER: fn(NodeConfig<NodeId, PostcardCodec>, NeverIo) = member;
+static MEMBER: fn(NodeConfig, NeverIo) = member;
 
-fn member(config: NodeConfig<NodeId, PostcardCodec>, io: NeverIo) {
+fn member(config: NodeConfig, io: NeverIo) {
     if let Ok((handle, driver)) = start(config, io) {
         let futures: [Box<dyn Future<Output = _>>; 1] = [Box::new(driver)];
         drop((handle.clone(), handle.watch(), handle.view(), futures));

@@ -12,9 +12,7 @@ use foca_runtime::error::{IdentityError, LeaveError, MetaError, SecretError, Sta
 use foca_runtime::io::{Clock, Instant};
 use foca_runtime::limits::ADDRS_PER_NAME_MAX;
 use foca_runtime::protocol::{Member, Node, Reject};
-use foca_runtime::{
-    Addresses, Config, NodeConfig, NodeId, Peer as _, PostcardCodec, QueryError, Status,
-};
+use foca_runtime::{Addresses, Config, NodeConfig, NodeId, PostcardCodec, QueryError, Status};
 use foca_runtime_support::log::Log;
 
 type PlainNode = Node<NodeId, PostcardCodec>;
@@ -59,7 +57,7 @@ fn seeds_except_self_are_announced_to_at_once() {
 
 #[test]
 fn default_random_seed_differs_between_nodes() {
-    let announcement = |config: NodeConfig<NodeId, PostcardCodec>| {
+    let announcement = |config: NodeConfig| {
         let config = config.seeds([addr(1)]);
         let mut node = Node::new(config, Instant::ZERO).expect("a valid configuration");
         serve(&mut node, Instant::ZERO)
@@ -219,7 +217,7 @@ fn names_keep_addresses_until_replaced() {
 }
 
 /// Returns what a node logs when it is created.
-fn logged(config: NodeConfig<NodeId, PostcardCodec>) -> String {
+fn logged(config: NodeConfig) -> String {
     let log = Log::begin();
     Node::new(config, Instant::ZERO).expect("a valid configuration");
     log.text()
@@ -324,7 +322,7 @@ fn typed_metadata_is_set_unless_it_is_too_long() {
         node.set_meta(Instant::ZERO, &too_long),
         Err(MetaError::TooLong)
     );
-    let value = node.meta_bytes(&node.identity().peer_addr());
+    let value = node.meta_bytes(&node.identity().socket_addr());
     assert!(value.expect("a value").ends_with(b"db1"));
 }
 
@@ -359,7 +357,7 @@ fn debug_shows_addresses_but_no_secret() {
 /// `main` prints the error that it returns with `Debug`.
 #[test]
 fn errors_explain_themselves_with_display_and_debug() {
-    let start = |change: fn(NodeConfig<NodeId, PostcardCodec>) -> NodeConfig<_, _>| {
+    let start = |change: fn(NodeConfig) -> NodeConfig<_, _>| {
         let config = change(NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec));
         Node::new(config, Instant::ZERO).expect_err("an invalid configuration")
     };

@@ -16,22 +16,21 @@ const ONE: &str = "1111111111111111111111111111111111111111111111111111111111111
 const TWO: &str = "2222222222222222222222222222222222222222222222222222222222222222";
 
 type PlainNode = Node<NodeId, PostcardCodec>;
-type Configured = NodeConfig<NodeId, PostcardCodec>;
 
 fn id(n: u16) -> NodeId {
     NodeId::new(SocketAddr::from(([10, 0, 0, 1], 7_000 + n)), 1)
 }
 
-fn configured(n: u16) -> Configured {
+fn configured(n: u16) -> NodeConfig {
     NodeConfig::new(id(n), PostcardCodec).random_seed(salted(u64::from(n)))
 }
 
-fn started(config: Configured) -> PlainNode {
+fn started(config: NodeConfig) -> PlainNode {
     Node::new(config, NOW).expect("a valid configuration")
 }
 
 /// Returns the `Announce` that a node with this configuration sends to member 0.
-fn announce(config: Configured) -> Vec<u8> {
+fn announce(config: NodeConfig) -> Vec<u8> {
     let mut node = started(config);
     node.join(NOW, id(0).addr()).expect("room");
     let mut out = [0; 1_500];
@@ -41,7 +40,7 @@ fn announce(config: Configured) -> Vec<u8> {
 
 #[test]
 fn secret_and_cluster_work_in_any_order() {
-    let key = |config: Configured| KeyId::of(&announce(config));
+    let key = |config: NodeConfig| KeyId::of(&announce(config));
     let sealed = key(configured(1).secret(ONE).cluster("a"));
     assert!(sealed.is_some());
     assert_eq!(key(configured(1).cluster("a").secret(ONE)), sealed);
@@ -65,7 +64,7 @@ fn insecure_combinations_are_rejected() {
             .with(|settings| settings.accept = Accept::Both)
             .expect("valid")
     };
-    let start = |config: Configured| Node::new(config, NOW).map(|_| ());
+    let start = |config: NodeConfig| Node::new(config, NOW).map(|_| ());
     let secret = |error| Err(StartError::Secret(error));
     for (config, expected) in [
         (

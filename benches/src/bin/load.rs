@@ -128,7 +128,7 @@ async fn cluster(settings: &MetaSettings) -> Result<Vec<Handle>> {
         nodes.push(node);
     }
     let converged = async {
-        while nodes.iter().any(|node| node.members_count() < 2) {
+        while nodes.iter().any(|node| node.members().len() < 2) {
             sleep(PAUSE).await;
         }
     };

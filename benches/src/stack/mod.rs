@@ -32,7 +32,7 @@ fn load_addr(member: usize) -> SocketAddr {
 }
 
 /// Returns the default configuration with the name and tags of the member with this number.
-fn tagged_config(id: NodeId, member: usize) -> NodeConfig<NodeId, PostcardCodec> {
+fn tagged_config(id: NodeId, member: usize) -> NodeConfig {
     let zone = ["eu-west-1a", "eu-west-1b", "eu-west-1c"][member % 3];
     NodeConfig::new(id, PostcardCodec)
         .name(format!("node-{member:05}"))

@@ -100,7 +100,7 @@ impl Workload for WatchedNode {
             if let Some(update) = self.subscriber.as_mut().and_then(Updates::try_next) {
                 self.changes += update.changes.len();
             }
-            while self.handle.try_event().is_some() {}
+            while self.handle.events().try_next().is_some() {}
             self.runs += 1;
         }
     }

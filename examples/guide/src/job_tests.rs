@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
+use foca_runtime_tokio::PostcardCodec;
 use foca_sim::{Network, levels::DriverMachine};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance};

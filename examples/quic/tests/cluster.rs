@@ -149,7 +149,7 @@ async fn untrusted_key_is_not_admitted() {
     wait_for_role(&node, &trusted, "web").await;
     let peers: Vec<_> = node.all_members().iter().map(|peer| peer.id).collect();
     assert_eq!(peers, [member.identity()]);
-    assert_eq!(outsider.members_count(), 0);
+    assert_eq!(outsider.members().len(), 0);
 }
 
 #[tokio::test]
@@ -203,5 +203,5 @@ async fn crashed_member_rejoins_before_its_connections_time_out() {
     tokio::task::spawn_blocking(restart)
         .await
         .expect("a rejoin");
-    assert_eq!(node.members_count(), 1);
+    assert_eq!(node.members().len(), 1);
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use foca_runtime_tokio::error::AddressError;
-use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Seed, TokioSockets, Transports};
+use foca_runtime_tokio::{NodeConfig, Seed, TokioSockets, Transports};
 use tracing::{info, warn};
 
 use crate::cli::run_args::AgentOptions;
@@ -121,7 +121,7 @@ impl Addresses {
     }
 
     /// Returns the configuration of a node that advertises `addr` and joins through the seeds.
-    pub(crate) fn node_config(&self, addr: SocketAddr) -> NodeConfig<NodeId, PostcardCodec> {
+    pub(crate) fn node_config(&self, addr: SocketAddr) -> NodeConfig {
         self.inner.clone().node_config(addr)
     }
 }

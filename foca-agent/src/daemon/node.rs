@@ -5,9 +5,7 @@ use std::net::SocketAddr;
 
 use foca_runtime_tokio::error::{MetaError, StartError};
 use foca_runtime_tokio::io::BoundSockets;
-use foca_runtime_tokio::{
-    Handle, NodeConfig, NodeId, PostcardCodec, TokioSockets, Transports, register, spawn,
-};
+use foca_runtime_tokio::{Handle, NodeConfig, TokioSockets, Transports, register, spawn};
 use tokio::task::JoinHandle;
 
 use crate::Failure;
@@ -19,10 +17,7 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    pub(crate) fn start(
-        config: NodeConfig<NodeId, PostcardCodec>,
-        socket: TokioSockets,
-    ) -> Result<Self, Failure> {
+    pub(crate) fn start(config: NodeConfig, socket: TokioSockets) -> Result<Self, Failure> {
         let (handle, driver) = spawn(socket, config).map_err(start_failure)?;
         Ok(Self { handle, driver })
     }
@@ -65,7 +60,9 @@ pub(crate) fn alone() -> Handle {
 
 /// Starts a test node on loopback, with `configure` applied to its configuration.
 #[cfg(test)]
-pub(crate) fn started(configure: impl FnOnce(TestConfig) -> TestConfig) -> Handle {
+pub(crate) fn started(configure: impl FnOnce(NodeConfig) -> NodeConfig) -> Handle {
+    use foca_runtime_tokio::{NodeId, PostcardCodec};
+
     let (socket, addr) = bind_to(([127, 0, 0, 1], 0).into(), Transports::Udp).expect("a free port");
     let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
         .config(foca_runtime_tokio::Config::local());
@@ -73,9 +70,6 @@ pub(crate) fn started(configure: impl FnOnce(TestConfig) -> TestConfig) -> Handl
         .expect("valid")
         .handle
 }
-
-#[cfg(test)]
-type TestConfig = NodeConfig<NodeId, PostcardCodec>;
 
 /// Binds the sockets of `transports`, and returns them with their local address.
 pub(crate) fn bind_to(

@@ -1,4 +1,6 @@
 //! A blocking DNS client for SRV queries, which the system resolver does not offer portably.
+//!
+//! A complete resolver, such as hickory, would add 57 crates for this one kind of query.
 
 use std::fs;
 use std::io::{self, ErrorKind, Read as _, Write as _};

@@ -29,8 +29,8 @@ impl Generator {
     }
 
     /// Returns `text` as an editor might save it, with randomly chosen line endings, padding around
-    /// lines, and character encoding.
-    pub(crate) fn save(&mut self, text: &str) -> Vec<u8> {
+    /// lines, and character encoding, and as the agent then reads it.
+    pub(crate) fn save_and_read(&mut self, text: &str) -> String {
         let newline = self.pick(&["\n", "\r\n"]);
         let mut saved = String::new();
         for line in text.lines() {
@@ -38,12 +38,15 @@ impl Generator {
             saved.extend([indent, line, self.pick(&["", " ", "\t"]), newline]);
         }
         let marked = format!("\u{feff}{saved}");
-        match self.below(4) {
+        let bytes = match self.below(4) {
             0 => saved.into_bytes(),
             1 => marked.into_bytes(),
             2 => marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
             _ => marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        }
+        };
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, bytes).expect("a file");
+        foca_runtime_tokio::read_text_file(file.path(), 1 << 20).expect("text")
     }
 
     /// Replaces a few random ranges of `text` with fragments of tag file or TOML syntax.

@@ -110,8 +110,8 @@ impl SealedEnvelope {
     /// Sets how many datagrams the replay cache keeps for at least three minutes. It holds up to
     /// twice as many, at about 16 bytes each.
     ///
-    /// If more arrive within three minutes, the oldest are evicted early and could be replayed.
-    /// [`forgotten`](Self::forgotten) counts them.
+    /// The default is 8,192. If more arrive within three minutes, the oldest are evicted early and
+    /// could be replayed. [`forgotten`](Self::forgotten) counts them.
     #[must_use]
     #[doc(alias = "replay_cache_size")]
     pub const fn with_recent_max(mut self, recent_max: usize) -> Self {

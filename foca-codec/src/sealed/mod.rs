@@ -9,4 +9,3 @@ mod replay;
 pub use envelope::{Plaintext, SealedEnvelope};
 pub use key::{KeyId, SealingKey};
 pub use keyring::{KEYS_MAX, KeyUse, KeysError};
-pub use replay::RECENT_MAX_DEFAULT;

@@ -12,7 +12,7 @@ pub(super) const FRESH_MINUTES: u32 = 3;
 
 /// The default size of the replay cache; see
 /// [`SealedEnvelope::with_recent_max`](crate::SealedEnvelope::with_recent_max).
-pub const RECENT_MAX_DEFAULT: usize = 8_192;
+pub(super) const RECENT_MAX_DEFAULT: usize = 8_192;
 
 /// The datagrams accepted in the last three minutes, identified by the first 8 bytes of their
 /// authentication tags. Only a key holder can choose those.

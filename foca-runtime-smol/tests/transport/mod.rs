@@ -61,7 +61,7 @@ fn custom_transport_is_spawned_in_one_call() {
         spawn_transport(transport, config).expect("a valid configuration")
     });
     shell.block_on(within(&shell, "the members meet", || {
-        nodes.iter().all(|(node, _)| node.members_count() == 1)
+        nodes.iter().all(|(node, _)| node.members().len() == 1)
     }));
     for (node, thread) in nodes {
         node.stop();

@@ -235,14 +235,14 @@ async fn blocked_peer_is_declared_down_and_delays_no_other() {
     nodes[0]
         .merge([Member::alive(id(9))])
         .expect("a running node");
-    assert_eq!(nodes[0].members_count(), 2);
+    assert_eq!(nodes[0].members().len(), 2);
     sleep(30 * SECOND).await;
     for node in &nodes {
         assert_eq!(
             node.member(key(9)).map(|member| member.state),
             Some(State::Down)
         );
-        assert_eq!((node.members_count(), node.stats().refutations), (1, 0));
+        assert_eq!((node.members().len(), node.stats().refutations), (1, 0));
         let stats = node.driver_stats();
         assert!(stats.sends_dropped > 0);
         assert_eq!((stats.sends_blocked, stats.send_errors), Default::default());
@@ -260,11 +260,11 @@ async fn merge_connects_clusters_and_fails_after_a_stop() {
         Script::default(),
     );
     sleep(5 * SECOND).await;
-    assert_eq!(apart.members_count(), 0);
+    assert_eq!(apart.members().len(), 0);
     apart.merge(nodes[0].all_members()).expect("a running node");
     sleep(30 * SECOND).await;
     assert_eq!(
-        [&nodes[0], &nodes[1], &apart].map(Handle::members_count),
+        [&nodes[0], &nodes[1], &apart].map(|node| node.members().len()),
         [2; 3]
     );
     apart.stop();
@@ -286,7 +286,7 @@ async fn datagrams_fit_the_transport() {
     sleep(30 * SECOND).await;
     for (node, script) in &nodes {
         assert_eq!(
-            (node.members_count(), node.config().datagram_bytes_max),
+            (node.members().len(), node.config().datagram_bytes_max),
             (11, 300)
         );
         assert!(lock(script).longest <= 300);

@@ -8,13 +8,13 @@ use foca_core::ConfigError;
 use crate::macros::impl_error;
 
 /// Minimum length of a passphrase, in characters.
-pub const PASSPHRASE_CHARS_MIN: usize = 12;
+pub(crate) const PASSPHRASE_CHARS_MIN: usize = 12;
 
 /// An invalid secret, or a setting that conflicts with it.
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum SecretError {
-    /// A passphrase has fewer than [`PASSPHRASE_CHARS_MIN`] characters.
+    /// A passphrase has fewer than 12 characters.
     TooShort,
     /// A line of the secret looks like a hexadecimal key but has this many characters instead
     /// of 64.

@@ -33,12 +33,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         shared.command(|state, _| state.engine.shut_down(timeout));
         let events = shared.events.watch();
         poll_fn(|cx| events.poll_until(cx, |queue| queue.ended)).await;
-        let flush_error = shared.lock().engine.node.leaving.flush_error();
-        match flush_error {
+        self.with_node(|node| match node.leaving.flush_error() {
             Some(error) => Err(LeaveError::Unflushed(error)),
-            None if self.members_count() == 0 || self.leave_recipients() > 0 => Ok(()),
+            None if node.members().len() == 0 || node.leaving.recipients() > 0 => Ok(()),
             None => Err(LeaveError::NotSent),
-        }
+        })
     }
 }
 

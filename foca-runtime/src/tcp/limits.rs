@@ -7,51 +7,51 @@ use std::time::Duration;
 /// How long a connection attempt may take before a second one starts in parallel, because the
 /// operating system repeats a lost SYN only after a second. The second attempt is restarted at
 /// doubling intervals.
-pub const REDIAL_DELAY: Duration = Duration::from_millis(100);
+pub(super) const REDIAL_DELAY: Duration = Duration::from_millis(100);
 
 /// Maximum number of reconnects to a peer that closes the connection before a queued datagram is
 /// written, as a seed does when many members join at once.
-pub const RECONNECTS_MAX: usize = 3;
+pub(super) const RECONNECTS_MAX: usize = 3;
 
 /// How long datagrams may be queued for a peer without any being written before the peer is
 /// considered stalled. Its connection is then evicted first, and a graceful leave no longer waits
 /// for it.
-pub const STALL_TIME: Duration = Duration::from_millis(500);
+pub(super) const STALL_TIME: Duration = Duration::from_millis(500);
 
 /// How long datagrams wait for a connection, or for room in it, before they are dropped. On Linux,
 /// a connection is also closed if its data stays unacknowledged for this long.
-pub const SEND_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Minimum age, in probe timeouts, at which a connection is replaced because a request on another
 /// one got no response. This limits the dials that a failing peer can cause.
-pub const UNPROVEN_AGE_MIN: u32 = 4;
+pub(super) const UNPROVEN_AGE_MIN: u32 = 4;
 
 /// How long an unused dialled connection stays open.
-pub const OUTBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const OUTBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long an accepted connection stays open after its last valid datagram. It exceeds
 /// [`OUTBOUND_IDLE_TIMEOUT`], because only the sender can close without losing a datagram.
-pub const INBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+pub(super) const INBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// How long an accepted connection may take to deliver its first valid datagram.
-pub const VERIFY_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const VERIFY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Number of rejected datagrams after which a connection is closed if it has never delivered a
 /// valid one.
-pub const REJECTS_MAX: usize = 16;
+pub(super) const REJECTS_MAX: usize = 16;
 
 /// Maximum number of connections accepted in a row before the driver sends and handles timers.
-pub const ACCEPTS_PER_POLL_MAX: usize = 256;
+pub(super) const ACCEPTS_PER_POLL_MAX: usize = 256;
 
 /// How long accepting connections pauses after an accept error that closing another connection
 /// cannot fix.
-pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Minimum time between two sweeps, which read all accepted connections. Between sweeps, only
 /// connections that the executor reports as ready are read. So a direct ack that arrives at least
 /// this long before its timeout is read in time, even if the executor has not noticed it. While no
 /// response is late, sweeps are 250 ms apart.
-pub const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
+pub(super) const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Replaces [`SWEEP_INTERVAL`] while no response has been awaited for that long, because a sweep
 /// costs a system call per connection.

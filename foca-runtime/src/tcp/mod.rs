@@ -23,10 +23,6 @@ pub(crate) mod transport;
 
 pub use crate::io::bind::listen;
 pub use crate::tcp::dial::dial;
-pub use crate::tcp::limits::{
-    ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, OUTBOUND_IDLE_TIMEOUT,
-    RECONNECTS_MAX, REDIAL_DELAY, REJECTS_MAX, SEND_TIMEOUT, STALL_TIME, SWEEP_INTERVAL,
-    UNPROVEN_AGE_MIN, VERIFY_TIMEOUT,
-};
+pub use crate::tcp::limits::Limits;
 pub use crate::tcp::network::{Network, Stream};
 pub use crate::tcp::transport::Tcp;

@@ -126,7 +126,7 @@ impl<N: Network> Transport for Tcp<N> {
     }
 
     /// Returns whether all queued datagrams have been written. Ignores peers that are
-    /// [stalled](crate::tcp::STALL_TIME), so that one unreachable peer does not hold up a graceful
+    /// stalled, so that one unreachable peer does not hold up a graceful
     /// leave.
     fn is_flushed(&self) -> bool {
         self.outbound.is_flushed()

@@ -39,7 +39,7 @@ pub fn members_meet_and_part(testbed: &impl Testbed) {
         third.handle.stop();
         wait_for_end(testbed, &third).await;
         within(testbed, "the driver completes", || third.has_completed()).await;
-        assert_eq!(first.handle.members_count(), 1);
+        assert_eq!(first.handle.members().len(), 1);
     });
 }
 
@@ -116,7 +116,7 @@ pub fn commands_come_from_plain_threads(testbed: &impl Testbed) {
             handle
                 .broadcast(b"from a thread")
                 .expect("an item to spread");
-            handle.members_count()
+            handle.members().len()
         });
         wait_until_met(testbed, [&first, &second]).await;
         assert!(commands.join().expect("a thread that ends") <= 1);
@@ -210,8 +210,8 @@ pub fn garbage_is_counted_and_harmless(testbed: &impl Testbed) {
             }
         }
         for member in [&first, &second, &third] {
-            assert_eq!(member.handle.members_count(), 2);
-            while let Some(event) = member.handle.try_event() {
+            assert_eq!(member.handle.members().len(), 2);
+            while let Some(event) = member.handle.events().try_next() {
                 assert!(!matches!(event, Event::MemberDown(_)), "{event:?}");
             }
         }
@@ -245,7 +245,7 @@ async fn three<T: Testbed>(testbed: &T, cluster: &str) -> [Running<T::Id>; 3] {
     let members = [first, second, third];
     wait_until_met(testbed, members.each_ref()).await;
     for member in &members {
-        while member.handle.try_event().is_some() {}
+        while member.handle.events().try_next().is_some() {}
     }
     members
 }
@@ -256,7 +256,7 @@ async fn wait_until_met<T: Testbed, const N: usize>(testbed: &T, members: [&Runn
         let mut ids = vec![member.handle.identity()];
         ids.extend(member.handle.members().into_iter().map(|peer| peer.id));
         let is_listed = |other: &&Running<T::Id>| ids.contains(&other.handle.identity());
-        member.handle.members_count() == N - 1 && members.iter().all(is_listed)
+        member.handle.members().len() == N - 1 && members.iter().all(is_listed)
     };
     within(testbed, "all members meet", || {
         members.iter().all(lists_all)

@@ -18,7 +18,7 @@ fn drivers_detect_leaving_and_crashing() {
     let mut members: Vec<Member> = (0..5).map(|n| net.member(n)).collect();
     run(&net, &mut members, Duration::from_secs(60));
     for member in &members {
-        assert_eq!(member.handle.members_count(), 4, "{:?}", member.handle);
+        assert_eq!(member.handle.members().len(), 4, "{:?}", member.handle);
         member.events();
     }
 
@@ -34,7 +34,7 @@ fn drivers_detect_leaving_and_crashing() {
         let events = member.events();
         assert!(events.contains(&Event::MemberDown(killed)), "{events:?}");
         assert!(events.contains(&Event::MemberLeft(left)), "{events:?}");
-        assert_eq!(member.handle.members_count(), 2);
+        assert_eq!(member.handle.members().len(), 2);
     }
 }
 
@@ -66,14 +66,14 @@ fn separate_halves_merge_through_seeds() {
     assert!(
         members
             .iter()
-            .all(|member| member.handle.members_count() == 1)
+            .all(|member| member.handle.members().len() == 1)
     );
     members.push(net.member(0));
     members.push(net.member(1));
     // Member 0 has no seed but itself, so the others must find it.
     run(&net, &mut members, Duration::from_secs(90));
     for member in &members {
-        assert_eq!(member.handle.members_count(), 3, "{:?}", member.handle);
+        assert_eq!(member.handle.members().len(), 3, "{:?}", member.handle);
     }
 }
 

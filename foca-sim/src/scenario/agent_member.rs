@@ -63,12 +63,7 @@ impl AgentRecipe {
     }
 
     /// Returns the configuration of an agent that starts at `now`, without its seeds.
-    pub(super) fn node_config(
-        &self,
-        id: Id,
-        seed: u64,
-        now: Instant,
-    ) -> NodeConfig<NodeId, PostcardCodec> {
+    pub(super) fn node_config(&self, id: Id, seed: u64, now: Instant) -> NodeConfig {
         NodeConfig::new(node_id(id), PostcardCodec)
             .config(self.config.clone())
             .envelope(envelope(now))
@@ -136,7 +131,7 @@ pub(super) struct AgentMember {
 
 impl AgentMember {
     fn record_events(&self, now: Instant) {
-        while let Some(event) = self.driver.handle().try_event() {
+        while let Some(event) = self.driver.handle().events().try_next() {
             if let Some(news) = news(event, scenario_id) {
                 self.log.write(now, &self.identity().addr, news);
             }
@@ -195,7 +190,7 @@ impl Participant for AgentMember {
     }
 
     fn listed_len(&self) -> usize {
-        self.driver.handle().members_count()
+        self.driver.handle().members().len()
     }
 }
 

@@ -55,11 +55,7 @@ impl Cluster {
         cluster
     }
 
-    fn start(
-        &mut self,
-        n: u16,
-        configure: impl FnOnce(NodeConfig<NodeId, PostcardCodec>) -> NodeConfig<NodeId, PostcardCodec>,
-    ) {
+    fn start(&mut self, n: u16, configure: impl FnOnce(NodeConfig) -> NodeConfig) {
         let config = NodeConfig::new(id(n), PostcardCodec)
             .config(Config::lan())
             .random_seed(self.seed << 16 | u64::from(n));
@@ -117,10 +113,10 @@ impl Cluster {
         self.run_for(Duration::from_secs(30));
         for n in remaining.clone() {
             let handle = self.handle(n);
-            let crashes = std::iter::from_fn(|| handle.try_event())
+            let crashes = std::iter::from_fn(|| handle.events().try_next())
                 .filter(|event| matches!(event, Event::MemberDown(_) | Event::Lost(_)));
             assert_eq!(crashes.count(), 0, "seed {}, member {n}", self.seed);
-            assert_eq!(handle.members_count() + 1, remaining.len());
+            assert_eq!(handle.members().len() + 1, remaining.len());
         }
     }
 }

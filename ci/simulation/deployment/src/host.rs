@@ -21,7 +21,7 @@ pub(crate) struct Agent {
 
 impl Agent {
     pub(crate) fn take_events(&self) -> impl Iterator<Item = Event<NodeId>> {
-        std::iter::from_fn(|| self.driver.handle().try_event())
+        std::iter::from_fn(|| self.driver.handle().events().try_next())
     }
 }
 

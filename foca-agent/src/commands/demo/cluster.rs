@@ -145,7 +145,7 @@ impl Cluster {
     pub(crate) fn is_complete(&self) -> bool {
         let others = self.running().count().saturating_sub(1);
         self.running()
-            .all(|index| self.slots[index].handle.members_count() == others)
+            .all(|index| self.slots[index].handle.members().len() == others)
     }
 
     /// Returns whether every running member other than `subject` lists `subject` in the given
@@ -199,7 +199,7 @@ impl Cluster {
                 port: slot.addr.port(),
                 zone: self.known_zone(observer),
                 process: slot.process,
-                active: slot.handle.members_count() + 1,
+                active: slot.handle.members().len() + 1,
                 sent_per_s: None,
                 received_per_s: None,
                 peer_states: (0..self.slots.len())

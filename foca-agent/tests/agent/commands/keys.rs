@@ -16,8 +16,6 @@ use crate::support::harness::{
     Agent, HANG_TIMEOUT, command, directory, launcher, run_to_completion,
 };
 
-type Config = NodeConfig<NodeId, PostcardCodec>;
-
 /// Returns a secret file with one key for each digit.
 fn secret(digits: &str) -> String {
     let lines = digits.chars().map(|digit| digit.to_string().repeat(64));
@@ -50,11 +48,11 @@ impl Cluster {
         }
     }
 
-    fn add(&self, configure: impl FnOnce(Config) -> Config) -> Handle {
+    fn add(&self, configure: impl FnOnce(NodeConfig) -> NodeConfig) -> Handle {
         self.add_at("127.0.0.1:0", configure)
     }
 
-    fn add_at(&self, addr: &str, configure: impl FnOnce(Config) -> Config) -> Handle {
+    fn add_at(&self, addr: &str, configure: impl FnOnce(NodeConfig) -> NodeConfig) -> Handle {
         let addrs = Addresses::new().bind(addr).expect("an address");
         let addrs = addrs.transports(self.transports);
         let joining = join(addrs, |config| configure(config.seeds([self.agent.addr])));

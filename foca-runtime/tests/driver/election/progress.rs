@@ -181,7 +181,7 @@ fn lack_of_candidates_is_not_logged_before_a_newcomers_tags_arrive() {
         let members = &mut cluster.members.iter_mut().collect::<Vec<_>>();
         cluster
             .net
-            .run_until(members, SECOND, |_| node.members_count() == 2);
+            .run_until(members, SECOND, |_| node.members().len() == 2);
         cluster.set_tags(1, "drained", "");
         assert!(cluster.elections[1].leader().is_none());
         assert!(!is_logged(), "{role:?}");
@@ -261,7 +261,7 @@ fn returned_peer_counts_after_two_probe_periods() {
     cluster.net.cut(&[0], &[1]);
     cluster.run(200 * SECOND);
     cluster.net.heal();
-    let is_alone = |member: &Member| member.handle.members_count() == 0;
+    let is_alone = |member: &Member| member.handle.members().is_empty();
     assert!(cluster.members.iter().all(is_alone));
     for _ in 0..120 {
         if cluster.members.iter().all(is_alone) {

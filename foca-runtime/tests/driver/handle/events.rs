@@ -15,7 +15,7 @@ fn lost_events_are_reported() {
     let mut all: Vec<&mut Member> = others.iter_mut().collect();
     all.push(&mut first);
     net.run(&mut all, Duration::from_secs(5));
-    assert_eq!(first.handle.members_count(), usize::from(OTHERS));
+    assert_eq!(first.handle.members().len(), usize::from(OTHERS));
 
     // There is one `MemberUp` per peer and one `Joined`. The queue holds two of them.
     let lost = u64::from(OTHERS) + 1 - 2;

@@ -15,7 +15,7 @@ use crate::support::sim::{Member, Net};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn failed_peers(member: &Member) -> Vec<u16> {
-    let failures = member.handle.probe_failures().into_iter();
+    let failures = member.handle.diagnostics().probe_failures.into_iter();
     failures
         .map(|failure| failure.id.socket_addr().port() - Net::addr(0).port())
         .collect()
@@ -83,7 +83,11 @@ fn both_ends_of_a_broken_link_name_each_other_while_it_lasts() {
     net.run(&mut members.each_mut(), 60 * SECOND);
     assert_eq!(members.each_ref().map(relayed_series), named);
     net.run(&mut members.each_mut()[..3], 60 * SECOND);
-    assert_eq!(members[2].handle.relayed_peers(), [], "the peer is down");
+    assert_eq!(
+        members[2].handle.diagnostics().relayed_peers,
+        [],
+        "the peer is down"
+    );
 }
 
 #[test]
@@ -94,7 +98,7 @@ fn ordinary_loss_names_no_peer() {
     for _ in 0..600 {
         net.run(&mut members.each_mut(), SECOND);
         for member in &members {
-            assert_eq!(member.handle.relayed_peers(), []);
+            assert_eq!(member.handle.diagnostics().relayed_peers, []);
         }
     }
     assert!(members.iter().map(relayed_probes).sum::<u64>() > 200);
@@ -173,17 +177,21 @@ fn rejections_are_reported_while_they_last() {
     let keyed = |n| net.member_with(n, |config| config.seeds([Net::addr(0)]).secret([1; 32]));
     let mut members = [0, 1].map(keyed);
     net.run(&mut members.each_mut(), 10 * SECOND);
-    assert_eq!(members[1].handle.recent_rejections(), None);
+    assert_eq!(members[1].handle.diagnostics().recent_rejections, None);
     members[1].handle.set_secret([2; 32]).expect("a key");
     for _ in 0..10 {
         net.run(&mut members.each_mut(), 20 * SECOND);
-        let summary = members[1].handle.recent_rejections().expect("a summary");
+        let summary = members[1]
+            .handle
+            .diagnostics()
+            .recent_rejections
+            .expect("a summary");
         assert!(summary.contains("a key that we do not have"), "{summary}");
         assert!(summary.contains("from 10.0.0.1:7000"), "{summary}");
     }
     members[1].handle.set_secret([1; 32]).expect("a key");
     net.run(&mut members.each_mut(), 121 * SECOND);
-    assert_eq!(members[1].handle.recent_rejections(), None);
+    assert_eq!(members[1].handle.diagnostics().recent_rejections, None);
 }
 
 #[test]
@@ -241,9 +249,9 @@ fn pem_secret_is_a_warning_and_a_fault_until_it_is_replaced() {
     let log = Log::begin();
     let member = Net::new().member_with(0, |config| config.secret("-----BEGIN PRIVATE KEY-----"));
     assert!(log.text().contains("is a PEM header"), "{}", log.text());
-    assert_eq!(member.handle.faults()[0].kind, "public_secret");
+    assert_eq!(member.handle.diagnostics().faults[0].kind, "public_secret");
     member.handle.set_secret([7; 32]).expect("a key");
-    assert_eq!(member.handle.faults(), []);
+    assert_eq!(member.handle.diagnostics().faults, []);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use foca_runtime::{NodeConfig, NodeId, PostcardCodec, Secret, start};
 use crate::support::log::Log;
 use crate::support::sim::Net;
 
-fn config(n: u16) -> NodeConfig<NodeId, PostcardCodec> {
+fn config(n: u16) -> NodeConfig {
     NodeConfig::new(NodeId::new(Net::addr(n), 1), PostcardCodec)
 }
 

@@ -119,7 +119,7 @@ fn leader_that_keeps_stalling_is_replaced() {
 #[test]
 fn refutation_that_arrives_during_the_stall_counts() {
     let has_declared_down = |member: &BlockingMember| {
-        let mut events = std::iter::from_fn(|| member.world.handle.try_event());
+        let mut events = std::iter::from_fn(|| member.world.handle.events().try_next());
         events.any(|event| matches!(event, Event::MemberDown(_)))
     };
 

@@ -41,7 +41,7 @@ fn added_seed_is_retried_until_the_clusters_merge() {
     let mut c = start(3);
     net.run(&mut [&mut a, &mut b, &mut c], 10 * SECOND);
     assert_eq!(statuses(&a)[2], SeedStatus::Active);
-    assert_eq!(b.handle.members_count(), 2);
+    assert_eq!(b.handle.members().len(), 2);
     a.handle.stop();
     assert!(a.handle.add_seeds([Net::addr(4)]).is_err());
 }

@@ -50,11 +50,11 @@ fn lone_leaders(config: &Config, delay: Duration, is_cut_off: bool) -> usize {
     let handles: Vec<_> = members.iter().map(|it| it.handle.clone()).collect();
     let elections: Vec<_> = handles.iter().map(|it| it.election(|_| true)).collect();
     let mut has_led = [false; 2];
-    let have_joined = || handles.iter().all(|it| it.members_count() > 0);
+    let have_joined = || handles.iter().all(|it| !it.members().is_empty());
     let mut run = |members: &mut [Member], time| {
         net.run_until(&mut members.iter_mut().collect::<Vec<_>>(), time, |_| {
             for (n, election) in elections.iter().enumerate() {
-                has_led[n] |= election.leadership().is_some() && handles[n].members_count() == 0;
+                has_led[n] |= election.leadership().is_some() && handles[n].members().is_empty();
             }
             have_joined()
         });

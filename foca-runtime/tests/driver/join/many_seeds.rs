@@ -11,7 +11,7 @@ use foca_runtime::{NodeConfig, NodeId, PostcardCodec};
 use crate::support::log::Log;
 use crate::support::sim::Net;
 
-fn config() -> NodeConfig<NodeId, PostcardCodec> {
+fn config() -> NodeConfig {
     NodeConfig::new(NodeId::new(Net::addr(0), 1), PostcardCodec).random_seed(1)
 }
 

@@ -127,7 +127,7 @@ fn repeated_joins_are_logged_once() {
             run(&net, &mut [&mut first, &mut second], 4);
             second.handle.leave();
             run(&net, &mut [&mut first, &mut second], 4);
-            assert_eq!(first.handle.members_count(), 0);
+            assert_eq!(first.handle.members().len(), 0);
         }
     });
     let joined = |it: &&String| *it == "INFO joined the cluster";
@@ -177,7 +177,7 @@ fn suspect_predecessor_is_no_name_conflict() {
         let mut first = named(0, "a");
         run(&net, &mut [&mut first, &mut named(1, "b")], 5);
         run(&net, &mut [&mut first, &mut named(2, "b")], 80);
-        assert_eq!(first.handle.members_count(), 2);
+        assert_eq!(first.handle.members().len(), 2);
     });
     assert!(!lines.concat().contains("is called"), "{lines:?}");
 }

@@ -112,7 +112,7 @@ fn alias_is_tried_again_when_its_member_is_down() {
     let mut successor = start(&net, 2, &[]);
     alias.target = 2;
     alias.run(&mut [&mut successor, &mut joiner], 30 * SECOND);
-    assert_eq!(successor.handle.members_count(), 1);
+    assert_eq!(successor.handle.members().len(), 1);
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn explicit_join_follows_an_alias() {
     let mut joiner = start(&net, 1, &[]);
     joiner.handle.join(Net::addr(ALIAS)).expect("room");
     alias.run(&mut [&mut seed, &mut joiner], SECOND);
-    assert_eq!(seed.handle.members_count(), 1);
+    assert_eq!(seed.handle.members().len(), 1);
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn joiner_that_restarts_is_not_taken_to_ignore_redirects() {
     for generation in 1..=2 {
         let mut joiner = net.start(1, generation, |config| config.seeds([Net::addr(ALIAS)]));
         alias.run(&mut [&mut seed, &mut joiner], 3 * SECOND);
-        assert_eq!(seed.handle.members_count(), 1);
+        assert_eq!(seed.handle.members().len(), 1);
         joiner.handle.leave();
         alias.run(&mut [&mut seed, &mut joiner], 3 * SECOND);
     }

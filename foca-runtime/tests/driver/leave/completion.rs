@@ -66,5 +66,5 @@ fn blocked_leave_of_former_identity_does_not_count() {
     first.handle.set_identity(next).expect("a later generation");
     net.socket(0, |socket| socket.is_blocked = false);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(1));
-    assert_eq!(first.handle.leave_recipients(), 0);
+    assert_eq!(first.handle.diagnostics().leave_recipients, 0);
 }

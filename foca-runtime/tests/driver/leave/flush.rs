@@ -152,6 +152,6 @@ fn set_identity_cancels_a_leave_that_is_flushing() {
     leaver.handle.send_event(&2_u8).expect("accepted");
     net.run(&mut [&mut stayer, &mut leaver], 10 * SECOND);
     assert_eq!(leaver.handle.status(), Status::Joined);
-    assert_eq!(stayer.handle.members_count(), 1);
+    assert_eq!(stayer.handle.members().len(), 1);
     assert_eq!(unread(&mut events), 2);
 }

@@ -5,13 +5,14 @@ use std::pin::pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use foca_runtime::limits::{RTT_ESTIMATES_MAX, RTT_PINGS_MAX};
 use foca_runtime::protocol::Member as Record;
 use foca_runtime::{Config, Handle, NodeId, QueryError};
 
 use crate::support::poll::now_or_never;
 use crate::support::sim::{Member, Net};
 
+const RTT_ESTIMATES_MAX: usize = 16_384;
+const RTT_PINGS_MAX: usize = 128;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn pair(net: &Net) -> [Member; 2] {

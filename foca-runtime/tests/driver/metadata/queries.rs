@@ -117,7 +117,7 @@ fn queries_fail_when_either_node_stops() {
     let response = net.wait(&mut [&mut first], 30 * SECOND, pending);
     assert_eq!(response, Err(QueryError::Down));
 
-    let silent = node.probe_failures();
+    let silent = node.diagnostics().probe_failures;
     assert_eq!(silent.len(), 1);
     assert!(silent[0].id == other && silent[0].times > 0, "{silent:?}");
 

@@ -147,6 +147,6 @@ fn leave(net: &Net, first: &mut Member, second: &mut Member, duration: Duration)
     first.handle.leave();
     let handle = first.handle.clone();
     net.run_until(&mut [first, second], duration, |_| {
-        std::iter::from_fn(|| handle.try_event()).any(|event| event == Event::Left)
+        std::iter::from_fn(|| handle.events().try_next()).any(|event| event == Event::Left)
     });
 }

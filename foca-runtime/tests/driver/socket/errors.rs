@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use foca_runtime::Status;
 use foca_runtime::io::SocketError;
-use foca_runtime::limits::{RECEIVE_ERRORS_MAX, RECEIVE_PAUSE};
 
 use crate::support::log::Log;
 use crate::support::sim::{Net, is_suspicion};
+
+const RECEIVE_ERRORS_MAX: usize = 64;
+const RECEIVE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Local errors come first, because they cause no suspicion.
 const TRANSIENT: [(ErrorKind, SocketError); 9] = [
@@ -83,11 +85,11 @@ fn unreachable_member_is_declared_down() {
         let mut first = net.member(0);
         let mut second = net.member(1);
         net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
-        assert_eq!(first.handle.members_count(), 1);
+        assert_eq!(first.handle.members().len(), 1);
         net.socket(0, |socket| socket.sends_fail = Some(kind));
         drop(second);
         net.run(&mut [&mut first], Duration::from_secs(20));
-        assert_eq!(first.handle.members_count(), 0, "{kind}");
+        assert_eq!(first.handle.members().len(), 0, "{kind}");
         assert_eq!(first.handle.status(), Status::Alone, "{kind}");
     }
 }

@@ -44,7 +44,7 @@ fn cluster(config: Config) -> (MockMember, [Member; 2]) {
     let mut peers = [1, 2]
         .map(|n| net.member_with(n, |peer| peer.config(config.clone()).seeds([Net::addr(0)])));
     member.run(&mut peers.each_mut(), secs(5));
-    assert_eq!(member.handle.members_count(), 2);
+    assert_eq!(member.handle.members().len(), 2);
     (member, peers)
 }
 
@@ -75,7 +75,7 @@ fn persistent_send_errors_do_not_hide_crashed_peers() {
             member.handle.join(Net::addr(9)).expect("it is running");
             member.run(&mut [], secs(1));
         }
-        assert_eq!(member.handle.members_count(), 0, "errno {errno}");
+        assert_eq!(member.handle.members().len(), 0, "errno {errno}");
         let stats = member.handle.driver_stats();
         assert_eq!(stats.send_errors.of(SocketError::Other), 0, "errno {errno}");
         let is_local = LOCAL_ERRNOS.contains(&errno);
@@ -92,7 +92,7 @@ fn short_bursts_of_local_send_errors_cause_no_suspicion() {
         member.faults().send = None;
         member.run(&mut peers.each_mut(), secs(70));
     }
-    let mut events = std::iter::from_fn(|| member.handle.try_event());
+    let mut events = std::iter::from_fn(|| member.handle.events().try_next());
     assert_eq!(events.find(is_suspicion), None);
     let stats = member.handle.driver_stats();
     assert!(stats.send_errors.of(SocketError::NoBuffers) >= 3);

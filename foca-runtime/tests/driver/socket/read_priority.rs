@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use foca_runtime::Event;
 use foca_runtime::io::Instant;
-use foca_runtime::limits::{POLL_TIME_MAX, RECEIVE_ERRORS_MAX};
+use foca_runtime::limits::POLL_TIME_MAX;
 
 use crate::support::sim::{MemberEvent, Net, is_suspicion};
+
+const RECEIVE_ERRORS_MAX: usize = 64;
 
 /// Parameters of a scenario.
 #[derive(Default)]

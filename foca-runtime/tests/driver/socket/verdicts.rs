@@ -55,7 +55,7 @@ impl Io for ScriptedIo {
     }
 }
 
-fn config(addr: SocketAddr) -> NodeConfig<NodeId, PostcardCodec> {
+fn config(addr: SocketAddr) -> NodeConfig {
     NodeConfig::new(NodeId::new(addr, 1), PostcardCodec).secret("1".repeat(64).as_str())
 }
 

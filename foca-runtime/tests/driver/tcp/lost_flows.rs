@@ -235,14 +235,14 @@ impl Cluster {
         let peers = self.members.len() - 1;
         self.members
             .iter()
-            .all(|(handle, _)| handle.members_count() == peers)
+            .all(|(handle, _)| handle.members().len() == peers)
     }
 
     /// Takes the events that report a member as down.
     fn downs(&self) -> Vec<MemberEvent> {
         let members = self.members.iter();
         members
-            .flat_map(|(handle, _)| std::iter::from_fn(|| handle.try_event()))
+            .flat_map(|(handle, _)| std::iter::from_fn(|| handle.events().try_next()))
             .filter(|event| matches!(event, Event::MemberDown(_)))
             .collect()
     }

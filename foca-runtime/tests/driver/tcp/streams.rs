@@ -10,13 +10,27 @@ use std::time::Duration;
 use foca_runtime::io::{Instant, Transport as _};
 use foca_runtime::metrics::PrometheusWriter;
 use foca_runtime::protocol::{Reject, RoundTrip};
-use foca_runtime::tcp::{self, Limits, Network as _, Stream as _, Tcp};
+use foca_runtime::tcp::{Limits, Network as _, Stream as _, Tcp};
 use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
 
 use crate::support::log::Log;
 
 const MS: Duration = Duration::from_millis(1);
 const TIMEOUT: Duration = Duration::from_millis(500);
+
+// The limits of the transport.
+const REDIAL_DELAY: Duration = Duration::from_millis(100);
+const RECONNECTS_MAX: usize = 3;
+const STALL_TIME: Duration = Duration::from_millis(500);
+const SEND_TIMEOUT: Duration = Duration::from_secs(3);
+const UNPROVEN_AGE_MIN: u32 = 4;
+const OUTBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const INBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(3);
+const REJECTS_MAX: usize = 16;
+const ACCEPTS_PER_POLL_MAX: usize = 256;
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
 const IDLE_SWEEP_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A frame whose datagram the node accepts. It rejects those that start with `!`.
@@ -257,8 +271,7 @@ fn response_lost_with_its_connection_is_counted() {
     write(&mut stream, INVALID);
     a.poll();
     a.send(b"challenge", client.source().port());
-    a.tcp
-        .handle_deadline(&mut cx(), a.now + tcp::VERIFY_TIMEOUT);
+    a.tcp.handle_deadline(&mut cx(), a.now + VERIFY_TIMEOUT);
     assert!(stream.is_closed());
     assert_eq!(a.metric("opened_total", "dial"), 0);
     assert_eq!(a.metric("dropped_total", "no_connection"), 1);
@@ -332,7 +345,7 @@ fn unanswered_request_on_a_new_connection_spares_the_others() {
 fn replacement_of_unproven_connections_is_rate_limited() {
     let mut a = Host::new();
     let _peers = [1, 2].map(|n| a.peer(n));
-    for _ in 0..=3 * tcp::UNPROVEN_AGE_MIN {
+    for _ in 0..=3 * UNPROVEN_AGE_MIN {
         a.count_dials(&[1, 2]);
         a.run(MS);
         a.request(1);
@@ -351,7 +364,7 @@ fn listener_that_closes_every_connection_causes_no_loop() {
         drop(listener.poll_accept(&mut cx()));
         a.poll();
     }
-    assert_eq!(a.metric("opened_total", "dial"), 1 + tcp::RECONNECTS_MAX);
+    assert_eq!(a.metric("opened_total", "dial"), 1 + RECONNECTS_MAX);
     assert_eq!(a.metric("closed_total", "reconnects_max"), 1);
     assert_eq!(a.metric("dropped_total", "no_connection"), 1);
 }
@@ -362,7 +375,7 @@ fn lost_dials_are_repeated_early_and_then_given_up() {
     let mut b = a.peer(1);
     a.streams.host(addr(1), |host| host.dials_lost = 2);
     a.send(b"ping", 1);
-    a.run(3 * tcp::REDIAL_DELAY);
+    a.run(3 * REDIAL_DELAY);
     b.poll();
     assert_eq!(b.received, [b"ping"]);
     assert_eq!(a.streams.host(addr(0), |host| host.files), 1);
@@ -370,9 +383,9 @@ fn lost_dials_are_repeated_early_and_then_given_up() {
     let _unreachable = a.peer(2);
     a.streams.host(addr(2), |host| host.dials_lost = usize::MAX);
     a.send(b"ping", 2);
-    a.run(tcp::STALL_TIME);
+    a.run(STALL_TIME);
     assert!(a.tcp.is_flushed(), "a stalled peer holds up no leave");
-    a.run(tcp::SEND_TIMEOUT - tcp::STALL_TIME);
+    a.run(SEND_TIMEOUT - STALL_TIME);
     assert_eq!(a.metric("opened_total", "redial"), 2 + 4);
     assert_eq!(a.metric("closed_total", "send_timeout"), 1);
     assert!(a.refused.is_empty());
@@ -410,7 +423,7 @@ fn dials_to_a_dead_host_are_counted_without_a_warning() {
     let _peer = a.peer(1);
     a.streams.host(addr(1), |host| host.dials_lost = usize::MAX);
     a.send(b"announce", 1);
-    a.run(tcp::SEND_TIMEOUT);
+    a.run(SEND_TIMEOUT);
     for kind in [
         ErrorKind::HostUnreachable,
         ErrorKind::NetworkUnreachable,
@@ -441,7 +454,7 @@ fn peer_that_does_not_read_blocks_only_itself() {
     }
     assert_eq!(a.try_send(b"ping", 1), Err(ErrorKind::WouldBlock));
     a.send(b"ping", 2);
-    a.run(tcp::SEND_TIMEOUT);
+    a.run(SEND_TIMEOUT);
     b.poll();
     assert_eq!(b.received, [b"ping"]);
     assert_eq!(a.metric("dropped_total", "queue_max"), 1);
@@ -478,10 +491,10 @@ fn burst_to_unreachable_peers_delays_a_probe_only_briefly() {
         a.send(b"query", n);
     }
     a.send(b"ping", 41);
-    a.run(tcp::STALL_TIME);
+    a.run(STALL_TIME);
     peers[40].poll();
     assert_eq!(peers[40].received, [b"ping"]);
-    a.run(2 * tcp::SEND_TIMEOUT);
+    a.run(2 * SEND_TIMEOUT);
     assert_eq!(a.metric("dropped_total", "waiting_max"), 7);
     assert_eq!(a.metric("dropped_total", "no_connection"), 33);
 }
@@ -492,12 +505,12 @@ fn idle_connections_are_closed_by_the_sender_first() {
     let _b = a.peer(1);
     let vanished = a.connect(VALID);
     a.send(b"ping", 1);
-    a.run(tcp::OUTBOUND_IDLE_TIMEOUT - MS);
+    a.run(OUTBOUND_IDLE_TIMEOUT - MS);
     assert_eq!(a.metric("connections", "outbound"), 1);
     a.run(MS);
     assert_eq!(a.metric("connections", "outbound"), 0);
     assert!(!vanished.is_closed());
-    a.run(tcp::INBOUND_IDLE_TIMEOUT - tcp::OUTBOUND_IDLE_TIMEOUT);
+    a.run(INBOUND_IDLE_TIMEOUT - OUTBOUND_IDLE_TIMEOUT);
     assert!(vanished.is_closed() && a.tcp.deadline().is_none());
 }
 
@@ -510,10 +523,10 @@ fn connections_without_a_valid_datagram_are_closed() {
     let mut slow = a.connect(b"\xff\xff");
     a.poll();
     assert!(garbage.is_closed());
-    assert_eq!(a.received.len(), tcp::REJECTS_MAX + 2);
+    assert_eq!(a.received.len(), REJECTS_MAX + 2);
     for _ in 0..10 {
         write(&mut slow, b"x");
-        a.run(tcp::VERIFY_TIMEOUT / 10);
+        a.run(VERIFY_TIMEOUT / 10);
     }
     assert!(slow.is_closed() && idle.is_closed() && !restarted.is_closed());
     assert_eq!(a.metric("closed_total", "verify_timeout"), 2);
@@ -579,7 +592,7 @@ fn burst_of_connections_keeps_the_driver_busy_without_waking_it() {
     // An evicted in-memory stream would wake its reader.
     limits.unverified_max = usize::MAX;
     let mut a = Host::at(&Streams::default(), 0, limits);
-    let burst = tcp::ACCEPTS_PER_POLL_MAX + 1;
+    let burst = ACCEPTS_PER_POLL_MAX + 1;
     let _flood: Vec<_> = (0..burst).map(|_| a.connect(b"")).collect();
     let woken = Arc::new(Woken(AtomicBool::new(false)));
     let waker = Waker::from(Arc::clone(&woken));
@@ -620,7 +633,7 @@ fn lack_of_files_closes_no_verified_connection() {
     a.send(b"ping", 1);
     a.poll();
     a.streams.host(addr(0), |host| host.files_max = Some(3));
-    a.run(10 * tcp::ACCEPT_PAUSE);
+    a.run(10 * ACCEPT_PAUSE);
     a.now = a.now + IDLE_SWEEP_INTERVAL;
     a.poll();
     assert!(!member.is_closed() && !idle.is_closed());
@@ -643,10 +656,10 @@ fn accepting_pauses_while_no_file_can_be_opened() {
     let mut a = Host::new();
     a.streams.host(addr(0), |host| host.files_max = Some(0));
     let _member = a.connect(VALID);
-    a.run(10 * tcp::ACCEPT_PAUSE);
+    a.run(10 * ACCEPT_PAUSE);
     assert_eq!(a.metric("errors_total", "accept"), 11);
     a.streams.host(addr(0), |host| host.files_max = None);
-    a.run(tcp::ACCEPT_PAUSE);
+    a.run(ACCEPT_PAUSE);
     assert_eq!(a.received, [b"ok"]);
 }
 
@@ -710,7 +723,7 @@ fn only_ready_connections_are_read_until_the_next_sweep() {
     a.poll();
     assert_eq!(a.received, [b"ok", b"hi", b"ok"]);
     assert_eq!(a.streams.host(addr(0), |host| host.reads), 4);
-    a.now = a.now + tcp::SWEEP_INTERVAL;
+    a.now = a.now + SWEEP_INTERVAL;
     a.poll();
     assert_eq!(a.received[3], b"ack");
 }
@@ -731,7 +744,7 @@ fn sweeps_are_rare_while_responses_are_prompt() {
         a.poll();
         a.handle_response(1);
         assert!(a.received.is_empty(), "a sweep at {:?}", a.now);
-        a.now = a.now + tcp::SWEEP_INTERVAL;
+        a.now = a.now + SWEEP_INTERVAL;
     }
     a.poll();
     assert_eq!(a.received, [b"alive"]);

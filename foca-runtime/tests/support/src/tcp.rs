@@ -62,7 +62,7 @@ pub fn nodes_that_send_on_different_transports_join(
             .transports(Transports::UdpTcp);
         let second = join(second).await?;
         within(shell, "the members meet", || {
-            first.members_count() == 1 && second.members_count() == 1
+            first.members().len() == 1 && second.members().len() == 1
         })
         .await;
         let one_dial = r#"foca_transport_tcp_connections{kind="outbound"} 1"#;

@@ -56,7 +56,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         match self {
             Self::Foca(foca) => foca.poll_event(),
             Self::Node(node) => node.poll_event(),
-            Self::Driver(driver) => driver.handle().try_event(),
+            Self::Driver(driver) => driver.handle().events().try_next(),
         }
     }
 
@@ -96,7 +96,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         match self {
             Self::Foca(foca) => foca.members().len(),
             Self::Node(node) => node.members().len(),
-            Self::Driver(driver) => driver.handle().members_count(),
+            Self::Driver(driver) => driver.handle().members().len(),
         }
     }
 }

@@ -164,7 +164,7 @@ impl Cluster {
         self.network.run_for(CHECK_INTERVAL);
         let events = self
             .agents()
-            .flat_map(|agent| std::iter::from_fn(|| agent.handle().try_event()));
+            .flat_map(|agent| std::iter::from_fn(|| agent.handle().events().try_next()));
         let downs = events
             .filter(|event| matches!(event, Event::MemberDown(_)))
             .count();

@@ -23,7 +23,7 @@ pub(crate) const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-pub(crate) fn config(number: u8) -> NodeConfig<NodeId, PostcardCodec> {
+pub(crate) fn config(number: u8) -> NodeConfig {
     NodeConfig::new(id(number), PostcardCodec)
         .config(Config::simple())
         .random_seed(u64::from(number) + 1)
@@ -55,7 +55,7 @@ pub(crate) fn converged(members: u8) -> Network<Driver> {
     let all_know_all = network.run_until_condition(deadline, |network| {
         network
             .machines()
-            .all(|(_, driver)| driver.handle().members_count() + 1 == usize::from(members))
+            .all(|(_, driver)| driver.handle().members().len() + 1 == usize::from(members))
     });
     assert!(all_know_all);
     for number in 0..members {
@@ -67,7 +67,7 @@ pub(crate) fn converged(members: u8) -> Network<Driver> {
 /// Drains a member's pending events.
 pub(crate) fn events(network: &Network<Driver>, number: u8) -> Vec<Event<NodeId>> {
     let driver = network.machine(&addr(number)).expect("member is running");
-    std::iter::from_fn(|| driver.handle().try_event()).collect()
+    std::iter::from_fn(|| driver.handle().events().try_next()).collect()
 }
 
 /// Returns the state in which `observer` lists `subject`.

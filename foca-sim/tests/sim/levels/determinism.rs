@@ -65,5 +65,5 @@ fn commands_use_the_jumped_clock() {
     });
     network.run_for(seconds(2));
     let driver = network.machine(&addr(1)).expect("member is running");
-    assert_eq!(driver.handle().members_count(), 1);
+    assert_eq!(driver.handle().members().len(), 1);
 }

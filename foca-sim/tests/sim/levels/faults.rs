@@ -17,7 +17,7 @@ fn drivers_join_under_loss() {
     network.run_for(seconds(60));
     assert!(network.stats().datagrams_lost > 0);
     for (addr, driver) in network.machines() {
-        assert_eq!(driver.handle().members_count(), 4, "at {addr}");
+        assert_eq!(driver.handle().members().len(), 4, "at {addr}");
     }
 }
 

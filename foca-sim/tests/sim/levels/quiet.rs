@@ -12,8 +12,6 @@ const MEMBERS: u16 = 100;
 const MEASURED: u64 = 60;
 const SECRET: &str = "aa00000000000000000000000000000000000000000000000000000000000001";
 
-type Configured = NodeConfig<NodeId, PostcardCodec>;
-
 fn id(n: u16) -> NodeId {
     let [high, low] = n.to_be_bytes();
     // The generation is a Unix timestamp in milliseconds, as in production.
@@ -24,7 +22,7 @@ fn id(n: u16) -> NodeId {
 }
 
 /// Returns the bytes sent per member per second in an idle cluster.
-fn sent(configure: impl Fn(u16, Configured) -> Configured) -> u64 {
+fn sent(configure: impl Fn(u16, NodeConfig) -> NodeConfig) -> u64 {
     let mut network = Network::new(1);
     for n in 0..MEMBERS {
         let others = (0..MEMBERS).filter(|other| *other != n).map(id);

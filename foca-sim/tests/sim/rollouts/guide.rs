@@ -1,10 +1,8 @@
 //! The guide's settings and ring.
 
-use foca_runtime::{NodeConfig, NodeId, PostcardCodec, View};
+use foca_runtime::{NodeConfig, NodeId, View};
 
-type Builder = NodeConfig<NodeId, PostcardCodec>;
-
-pub(crate) fn configure(config: Builder, name: &str) -> Builder {
+pub(crate) fn configure(config: NodeConfig, name: &str) -> NodeConfig {
     config
         .cluster("guide")
         .name(name)

@@ -143,7 +143,7 @@ fn measure_killed_seed_that_few_members_list() {
     const SIZE: u16 = 200;
     let is_converged = |network: &Network<DriverMachine>| {
         let mut drivers = (0..SIZE).filter_map(|host| network.machine(&addr(host)));
-        drivers.all(|driver| driver.handle().members_count() == usize::from(SIZE) - 1)
+        drivers.all(|driver| driver.handle().members().len() == usize::from(SIZE) - 1)
     };
     let time_to_find = |away, random_seed| {
         let mut network = known_members(SIZE, 3, random_seed);

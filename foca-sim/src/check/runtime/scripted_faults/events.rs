@@ -26,7 +26,7 @@ pub(super) fn restart_apart(run: &mut Run<'_>) {
         run.cluster.start(host);
     }
     run.advance_until(JOIN_TIMEOUT, |cluster| {
-        cluster.processes[&0].node.members_count() > 0
+        !cluster.processes[&0].node.members().is_empty()
     });
     let mut events = Vec::new();
     for _ in 0..=run.cluster.rng.below(100) {

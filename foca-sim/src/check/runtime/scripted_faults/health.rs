@@ -74,7 +74,7 @@ pub(super) fn send_errors(run: &mut Run<'_>) {
     let size = run.cluster.world.size();
     let limit = heals_within(&run.cluster.plan.config, size) + 10 * SECOND * u32::from(size);
     let is_alone = run.advance_until(limit, |cluster| {
-        cluster.processes[&host].node.members_count() == 0
+        cluster.processes[&host].node.members().is_empty()
     });
     if !is_alone {
         let seen = format!("{host} lists crashed members after {limit:?}");

@@ -48,7 +48,7 @@ pub(super) fn two_newcomers(run: &mut Run<'_>) {
     });
     for host in hosts {
         let process = &run.cluster.processes[&host];
-        if process.is_ready && process.node.members_count() < hosts.len() {
+        if process.is_ready && process.node.members().len() < hosts.len() {
             let seen = format!("{host} is ready, and knows no running member");
             run.cluster.violate(Invariant::Island, seen);
         }
@@ -93,7 +93,7 @@ pub(super) fn seed_alias(run: &mut Run<'_>) {
     run.cluster.start_with(host, vec![alias], false);
     let has_joined = run.advance_until(JOIN_TIMEOUT / 2, |cluster| {
         let process = &cluster.processes[&host];
-        process.is_ready && process.node.members_count() > 0
+        process.is_ready && !process.node.members().is_empty()
     });
     if !has_joined {
         let seen = format!("{host} does not join through {alias}");
