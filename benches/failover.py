@@ -93,6 +93,7 @@ class Host:
         else:
             flags = [address(self.number), f"--name={name(self.number)}"]
             flags += [f"--control={self.control}", "--election=job", "--quorum=2"]
+            flags += ["--plaintext=send"]
             flags += [f"--announce={address(n)}" for n in HOSTS]
             words = ["standby", *flags, "--", *SERVICE] if is_service else ["run", *flags]
             command = [agent, *words]

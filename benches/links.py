@@ -46,7 +46,6 @@ LAST = AGENTS - 1
 # False Downs and traffic are counted for this long. The timed trials follow.
 COUNT_SECONDS = 240
 TRIALS_PER_CLUSTER = 3
-# Both programs get a raw key, because a foca agent would first have to hash a passphrase.
 KEY = os.urandom(32)
 # From linux/sched.h.
 CLONE_NEWNET = 0x40000000

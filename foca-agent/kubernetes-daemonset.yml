@@ -46,15 +46,11 @@ spec:
         - --cluster=prod
         - --secret-file=/etc/foca/secret.txt
         - --control=/run/foca/agent.sock
+        # Other pods get only the health checks, metrics and scrape targets.
         - --http=:7947
-        # Requests for other host names are rejected, to prevent DNS rebinding.
-        - --http-host=foca-node
-        - --http-host=foca-node.$(POD_NAMESPACE).svc
-        - --http-host=foca-node.$(POD_NAMESPACE).svc.cluster.local
         env:
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
         - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-        - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         ports:
         - {name: gossip, containerPort: 7946, protocol: UDP}
         - {name: gossip-tcp, containerPort: 7946, protocol: TCP}

@@ -54,15 +54,11 @@ spec:
         - --cluster=prod
         - --secret-file=/etc/foca/secret.txt
         - --control=/run/foca/agent.sock
+        # Other pods get only the health checks, metrics and scrape targets.
         - --http=:7947
-        # Requests for other host names are rejected, to prevent DNS rebinding.
-        - --http-host=foca
-        - --http-host=foca.$(POD_NAMESPACE).svc
-        - --http-host=foca.$(POD_NAMESPACE).svc.cluster.local
         env:
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-        - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         ports:
         - {name: gossip, containerPort: 7946, protocol: UDP}
         - {name: gossip-tcp, containerPort: 7946, protocol: TCP}

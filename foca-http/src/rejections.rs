@@ -25,11 +25,13 @@ pub enum RejectReason {
     Host,
     /// Accepting a connection failed, for example because the process has too many open files.
     Accept,
+    /// A client that is not local asked for members, tags or events.
+    NotLocal,
 }
 
 impl RejectReason {
     /// All reasons, in declaration order.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Connections,
         Self::Streams,
         Self::HeadBytes,
@@ -39,6 +41,7 @@ impl RejectReason {
         Self::Unread,
         Self::Host,
         Self::Accept,
+        Self::NotLocal,
     ];
 
     /// Returns the value of the `reason` label in `foca_http_refused_total`.
@@ -54,6 +57,7 @@ impl RejectReason {
             Self::Unread => "unread",
             Self::Host => "host",
             Self::Accept => "accept",
+            Self::NotLocal => "not_local",
         }
     }
 }

@@ -18,6 +18,11 @@ ip link add eth0 type veth peer name eth1
 for n in 0 1; do ip link set eth$n up; ip addr add 10.$n.0.5/24 dev eth$n; done
 """
 
+JOIN = """
+def join(*args, **options):
+    return blocking.join(*args, secret="5a" * 32, **options)
+"""
+
 
 @pytest.fixture
 def host(run: Callable[..., Program]) -> Callable[[str], Program]:
@@ -26,7 +31,7 @@ def host(run: Callable[..., Program]) -> Callable[[str], Program]:
         assert "FOCA_TEST_NO_SKIP" not in os.environ
         pytest.skip("needs root, `unshare` and `ip`")
     python = [*UNSHARE, NETWORK + 'exec "$@"', "sh", sys.executable, "-c"]
-    return lambda code: run(*python, PRELUDE + code)
+    return lambda code: run(*python, PRELUDE + JOIN + code)
 
 
 def test_addresses_have_defaults_and_are_detected(host: Callable[[str], Program]) -> None:
@@ -40,7 +45,7 @@ for arguments in [
     {"addr": "0.0.0.0", "seeds": ["10.2.0.9"], "join_timeout": 0.3},
 ]:
     try:
-        with blocking.join(**arguments) as node:
+        with join(**arguments) as node:
             print(node.addr)
     except (TimeoutError, ValueError) as error:
         print(repr(error))
@@ -62,11 +67,11 @@ import subprocess
 
 logging.basicConfig()
 try:
-    blocking.join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0)
+    join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0)
 except TimeoutError as error:
     print(error)
 subprocess.run("ip addr flush dev eth1".split(), check=True)
-with blocking.join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0) as node:
+with join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0) as node:
     print("ready as", node.ready(60)[0].addr, flush=True)
     # An exit would not wait for the thread that logs.
     signal.pause()
@@ -82,7 +87,7 @@ def test_waiting_for_a_route_is_logged_and_interruptible(host: Callable[[str], P
     program = host("""
 logging.basicConfig(stream=sys.stdout)
 try:
-    blocking.join("0.0.0.0", seeds=["10.2.0.9"], join_timeout=60)
+    join("0.0.0.0", seeds=["10.2.0.9"], join_timeout=60)
 except KeyboardInterrupt:
     sys.exit(7)
 """)
@@ -97,7 +102,7 @@ def test_detected_address_follows_the_routes(host: Callable[[str], Program]) -> 
 import subprocess
 
 subprocess.run("ip route add default dev eth0".split(), check=True)
-with blocking.join("0.0.0.0", seeds=["10.2.0.9"], join_timeout=0) as node:
+with join("0.0.0.0", seeds=["10.2.0.9"], join_timeout=0) as node:
     assert node.addr == "10.0.0.5:7946"
     subprocess.run("ip route add 10.2.0.0/24 dev eth1".split(), check=True)
     while node.addr != "10.1.0.5:7946":
@@ -108,26 +113,9 @@ with blocking.join("0.0.0.0", seeds=["10.2.0.9"], join_timeout=0) as node:
 
 def test_advertised_address_is_used(host: Callable[[str], Program]) -> None:
     program = host("""
-with blocking.join("0.0.0.0:0", advertise="127.0.0.1:0") as node:
+with join("0.0.0.0:0", advertise="127.0.0.1:0") as node:
     assert node.addr.startswith("127.0.0.1:")
     assert not node.addr.endswith(":0")
-""")
-    assert program.wait(20) == 0
-
-
-def test_unencrypted_cluster_logs_a_warning(host: Callable[[str], Program]) -> None:
-    program = host("""
-from logging.handlers import BufferingHandler
-
-log = BufferingHandler(100)
-logging.getLogger().addHandler(log)
-with join():
-    pass
-assert log.buffer == []
-with blocking.join("0.0.0.0:0", advertise="192.0.2.5:7000"):
-    while not log.buffer:
-        time.sleep(0.01)
-assert log.buffer[0].getMessage().startswith("nothing is encrypted or authenticated")
 """)
     assert program.wait(20) == 0
 
@@ -138,9 +126,30 @@ import subprocess, tempfile
 
 subprocess.run("ip route add default dev eth0".split(), check=True)
 with tempfile.TemporaryDirectory() as folder:
-    with blocking.join("0.0.0.0", seeds=["10.2.0.9"], folder=folder) as node:
+    with join("0.0.0.0", seeds=["10.2.0.9"], folder=folder) as node:
         subprocess.run("ip route add 10.2.0.0/24 dev eth1".split(), check=True)
         while os.listdir(folder) != ["10.1.0.5:7946"]:
             time.sleep(0.05)
 """)
     assert program.wait(20) == 0
+
+
+def test_member_without_a_secret_starts_only_on_loopback(host: Callable[[str], Program]) -> None:
+    program = host("""
+for arguments in [
+    {"addr": "127.0.0.2"},
+    {"addr": "10.0.0.5", "plaintext": "send"},
+    {"addr": "10.0.0.5"},
+    {"addr": "0.0.0.0", "advertise": "127.0.0.1"},
+]:
+    try:
+        with blocking.join(**arguments) as node:
+            print(node.addr)
+    except ValueError as error:
+        print(error)
+""")
+    assert program.stdout is not None
+    *addrs, bound, wildcard = program.stdout.read().splitlines()
+    assert addrs == ["127.0.0.2:7946", "10.0.0.5:7946"]
+    for error in (bound, wildcard):
+        assert error.index("secret=") < error.index('plaintext="send"')

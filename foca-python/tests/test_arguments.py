@@ -19,10 +19,11 @@ ANY = "127.0.0.1:0"
         ({"addr": ANY, "seeds": ["7000"]}, 'seed "7000": expected HOST:PORT'),
         ({"addr": ANY, "seeds": ["a b:7000"]}, "no host can have the name"),
         ({"addr": ANY, "cluster": ""}, "cluster must have a name"),
-        ({"addr": ANY, "secret": "letmein"}, "at least 12 characters"),
+        ({"addr": ANY, "secret": "letmein"}, "line 1 is not a key"),
+        ({"addr": ANY, "secret": "correct horse battery staple"}, "secret --convert"),
         ({"addr": ANY, "secret": ""}, "there is no secret in it"),
         (
-            {"addr": ANY, "secret": "correct horse", "plaintext": "yes"},
+            {"addr": ANY, "secret": "5a" * 32, "plaintext": "yes"},
             'must be "send" or "accept"',
         ),
         ({"addr": ANY, "plaintext": "accept"}, "with a secret"),

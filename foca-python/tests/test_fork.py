@@ -184,7 +184,7 @@ signal.pause()
 """
 
 OTHER_FAMILY = """
-node = start("0.0.0.0:7000", advertise=host)
+node = start("0.0.0.0:7000", advertise=host, plaintext="send")
 fork(serve(("::1", 7000), family=socket.AF_INET6))
 """
 

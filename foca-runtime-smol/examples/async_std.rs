@@ -8,7 +8,7 @@
 //! cargo run -p foca-runtime-smol --example async_std -- 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 //!
-//! Press Enter to leave the cluster.
+//! Press Enter to leave the cluster. Beyond loopback, set `FOCA_SECRET` to the cluster's secret.
 
 use std::error::Error;
 use std::time::Duration;
@@ -25,7 +25,11 @@ async fn run() -> Result<(), Box<dyn Error>> {
         .next()
         .ok_or("usage: async_std BIND_ADDR [SEED_ADDR]...")?;
     let addrs = Addresses::new().bind(&bind)?.seeds(args)?;
-    let (node, _) = join(addrs, |config| config.cluster("demo")).await?;
+    let (node, _) = join(addrs, |config| match std::env::var("FOCA_SECRET") {
+        Ok(secret) => config.cluster("demo").secret(secret),
+        Err(_) => config.cluster("demo"),
+    })
+    .await?;
     println!("{} is up; press ENTER to leave", node.identity());
 
     let mut updates = node.watch();

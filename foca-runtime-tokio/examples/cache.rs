@@ -9,7 +9,8 @@
 //! ```
 //!
 //! Type `KEY=VALUE` in one and `KEY` in the other. Ctrl-D leaves the cluster. `NAME` decides which
-//! keys a member owns, and defaults to its address.
+//! keys a member owns, and defaults to its address. Beyond loopback, set `FOCA_SECRET` to the
+//! cluster's secret.
 //!
 //! Values get new owners as soon as a member departs, so it does not matter whether its name
 //! returns. A real service should also leave on SIGTERM, as the guide shows.
@@ -46,13 +47,16 @@ pub(crate) struct Settings {
 
 fn join(settings: Settings, shard: &Shard) -> io::Result<Handle> {
     let io = bind(settings.addr)?;
-    let config = NodeConfig::new(NodeId::starting_now(io.local_addr()?), PostcardCodec)
+    let mut config = NodeConfig::new(NodeId::starting_now(io.local_addr()?), PostcardCodec)
         .cluster("cache")
         .seeds(settings.seeds)
         .name(settings.name)
         .tags([("zone", settings.zone)])
         .join_timeout(Duration::from_secs(3))
         .meta(shard);
+    if let Ok(secret) = env::var("FOCA_SECRET") {
+        config = config.secret(secret);
+    }
     let (node, _task) = spawn(io, config)?;
     Ok(node)
 }

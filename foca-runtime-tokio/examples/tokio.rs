@@ -8,7 +8,7 @@
 //! cargo run -p foca-runtime-tokio --example tokio -- 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 //!
-//! Press Enter to leave the cluster.
+//! Press Enter to leave the cluster. Beyond loopback, set `FOCA_SECRET` to the cluster's secret.
 
 use std::error::Error;
 use std::io::stdin;
@@ -21,7 +21,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut args = std::env::args().skip(1);
     let bind = args.next().ok_or("usage: tokio BIND_ADDR [SEED_ADDR]...")?;
     let addrs = Addresses::new().bind(&bind)?.seeds(args)?;
-    let (node, _) = join(addrs, |config| config.cluster("demo")).await?;
+    let (node, _) = join(addrs, |config| match std::env::var("FOCA_SECRET") {
+        Ok(secret) => config.cluster("demo").secret(secret),
+        Err(_) => config.cluster("demo"),
+    })
+    .await?;
     println!("{} is up; press ENTER to leave", node.identity());
 
     let mut updates = node.watch();

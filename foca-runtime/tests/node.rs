@@ -224,27 +224,30 @@ fn logged(config: NodeConfig) -> String {
 }
 
 #[test]
-fn unencrypted_cluster_is_logged_except_on_loopback() {
-    let warns = |addr: &str| {
-        let id = NodeId::new(addr.parse().expect("an address"), 1);
-        logged(NodeConfig::new(id, PostcardCodec)).contains("nothing is encrypted")
-    };
-    assert!(warns("10.0.0.1:7000"));
-    for local in ["127.0.0.1:7000", "[::1]:7000", "[::ffff:127.0.0.1]:7000"] {
-        assert!(!warns(local), "{local}");
+fn cluster_name_and_envelope_exclude_each_other() {
+    let config = || NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec);
+    let envelope = CheckedEnvelope::default;
+    for config in [
+        config().envelope(envelope()).cluster("shop"),
+        config().cluster("shop").envelope(envelope()),
+    ] {
+        let error = Node::new(config, Instant::ZERO).err();
+        assert!(matches!(error, Some(StartError::ClusterAndEnvelope)));
     }
+    assert!(!logged(config().envelope(envelope())).contains("WARN"));
 }
 
 #[test]
-fn unused_envelope_is_logged() {
-    let config = NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec)
-        .envelope(CheckedEnvelope::default())
-        .cluster("shop");
-    let text = logged(config);
-    assert!(
-        text.contains("WARN") && text.contains("the `envelope` is not in use"),
-        "{text}"
-    );
+fn cluster_name_without_effect_is_logged() {
+    let warns = |config: Config| {
+        let node = NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec);
+        logged(node.cluster("shop").config(config)).contains("is in use")
+    };
+    assert!(warns(Config::lan().foca2()));
+    assert!(!warns(Config::lan()));
+    assert!(!warns(
+        Config::lan().migration_step(foca_core::MigrationStep::AcceptBoth)
+    ));
 }
 
 #[test]
@@ -369,10 +372,6 @@ fn errors_explain_themselves_with_display_and_debug() {
         code: 3,
         text: b"no\x1b[2J disk\n".to_vec(),
     };
-    let no_digit = SecretError::NoDigit {
-        char: 'g',
-        place: 9,
-    };
     let twice =
         |config: NodeConfig<_, _>| config.secret(format!("{0}\n{0}", "0123456789abcdef".repeat(4)));
     let errors: [(&dyn Error, &str); 19] = [
@@ -386,7 +385,7 @@ fn errors_explain_themselves_with_display_and_debug() {
         ),
         (
             &start(|config| config.secret("short")),
-            "at least 12 characters",
+            "line 1 is not a key",
         ),
         (&start(twice), "two lines have the same secret"),
         (
@@ -402,11 +401,11 @@ fn errors_explain_themselves_with_display_and_debug() {
             "cannot send to 10.0.0.1:7000",
         ),
         (&StartError::Randomness, "random source failed"),
-        (&no_digit, "character 9 of this one is 'g'"),
+        (&StartError::NoSecret, "`foca-agent secret secret.txt`"),
         (&SecretError::Missing, "only be set with a secret"),
         (&SecretError::Envelope, "custom envelope"),
         (&SecretError::Randomness, "random source failed"),
-        (&SecretError::Memory, "use a random key"),
+        (&StartError::ClusterAndEnvelope, "remove one"),
         (&IdentityError::DoesNotFit, "raise datagram_bytes_max"),
         (&LeaveError::NotSent, "could not be sent to any peer"),
         (&failed, r"failed with code 3: no\u{1b}[2J disk"),

@@ -78,7 +78,10 @@ fn insecure_combinations_are_rejected() {
                 .plaintext(Plaintext::Accept),
             Ok(()),
         ),
-        (configured(0).secret("short"), secret(SecretError::TooShort)),
+        (
+            configured(0).secret("short"),
+            secret(SecretError::NotAKey { line: 1 }),
+        ),
         (
             configured(0).secret(""),
             secret(SecretError::Keys(KeysError::None)),
@@ -103,7 +106,7 @@ fn insecure_combinations_are_rejected() {
                 .secret(ONE)
                 .envelope(CheckedEnvelope::default())
                 .cluster("a"),
-            secret(SecretError::Envelope),
+            Err(StartError::ClusterAndEnvelope),
         ),
     ] {
         assert_eq!(start(config), expected);
@@ -122,7 +125,10 @@ fn rejected_secret_changes_nothing() {
         node.set_secret(NOW, &*twice),
         Err(SecretError::Keys(KeysError::Twice(_)))
     ));
-    assert_eq!(node.set_secret(NOW, "short"), Err(SecretError::TooShort));
+    assert_eq!(
+        node.set_secret(NOW, "short"),
+        Err(SecretError::NotAKey { line: 1 })
+    );
     assert_eq!(node.handle_datagram(NOW, &other), Err(Reject::UnknownKey));
     assert_eq!(node.handle_datagram(NOW, &own), Ok(()));
 
@@ -177,13 +183,11 @@ fn first_timestamp_comes_from_the_system_clock() {
 }
 
 #[test]
-fn damaged_key_is_reported_as_too_short_or_too_long() {
-    let message = |secret: &str| {
+fn damaged_key_is_refused() {
+    for secret in [&ONE[1..], &format!("{ONE}1")] {
         let error = started(configured(0)).set_secret(NOW, secret).unwrap_err();
-        error.to_string()
-    };
-    assert!(message(&ONE[1..]).contains("only 63 characters"));
-    assert!(message(&format!("{ONE}1")).contains("has 65 characters"));
+        assert!(error.to_string().contains("line 1 is not a key"), "{error}");
+    }
 }
 
 /// Cloned virtual machines, and nodes with the same random seed, must not reuse nonces.

@@ -26,9 +26,9 @@ IPS = {f"{role}{number}": f"10.0.0.{host}" for host, (role, number) in enumerate
 def start(processes: Processes, role: str, number: int) -> Process:
     name = f"{role}{number}"
     tags = [f"--tag=role={role}", f"--tag=zone=eu-{'abc'[(number - 1) % 3]}"]
-    options = ["--cluster=prod", "--announce=10.0.0.1:7946"]
+    options = ["--cluster=prod", "--announce=10.0.0.1:7946", "--plaintext=send"]
     if name == "db1":
-        options.append("--http=10.0.0.1:7947")
+        options += ["--http=10.0.0.1:7947", "--http-access=public"]
     return start_agent(processes, IPS[name], f"--name={name}", *tags, *options)
 
 

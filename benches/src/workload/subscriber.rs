@@ -135,6 +135,11 @@ impl Socket {
 }
 
 impl Io for Socket {
+    /// No real host can reach this socket.
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn now(&self) -> Instant {
         Instant::ZERO
     }

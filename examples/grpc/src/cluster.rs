@@ -21,7 +21,11 @@ pub async fn start(bind: &str, seeds: &[String], grpc_port: Option<u16>) -> Resu
     // A server that is declared down loses its shards, so wait longer for a silent one.
     let pause = Duration::from_secs(5);
     let (node, _driver) = join(addrs, |config| {
-        config.cluster("kv").tags(tags).pause_tolerance(pause)
+        let config = config.cluster("kv").tags(tags).pause_tolerance(pause);
+        match std::env::var("FOCA_SECRET") {
+            Ok(secret) => config.secret(secret),
+            Err(_) => config,
+        }
     })
     .await?;
 

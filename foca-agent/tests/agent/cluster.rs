@@ -78,7 +78,12 @@ fn peers_use_the_advertised_address() {
         &directory,
         "a",
         "0.0.0.0:0",
-        &["-i", "127.0.0.1:0", "--cluster", "identity"],
+        &[
+            "-i",
+            "127.0.0.1:0",
+            "--cluster=identity",
+            "--plaintext=send",
+        ],
     );
     let a_addr = std::net::SocketAddr::from(([127, 0, 0, 1], a.addr.port()));
     let b = Agent::start(
@@ -90,14 +95,6 @@ fn peers_use_the_advertised_address() {
     for agent in [&a, &b] {
         agent.wait_for_file(&[a_addr, b.addr]);
     }
-    let warnings = |agent: &Agent| {
-        let log = agent.log();
-        log.iter()
-            .filter(|line| line.contains("nothing is encrypted"))
-            .count()
-    };
-    a.wait_until(TIMEOUT, "the warning", || (warnings(&a) == 1).then_some(()));
-    assert_eq!(warnings(&b), 0, "{:?}", b.log());
 }
 
 #[test]
@@ -175,31 +172,4 @@ fn unresponsive_seeds_are_logged() {
         assert!(line.contains("WARN") && line.contains(&seed), "{line}");
         Some(())
     });
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-fn reachable_agent_warns_without_a_cluster_name() {
-    if !crate::support::namespace::is_isolated() {
-        return;
-    }
-    let directory = directory("unnamed");
-    let warnings = |bind_addr: &str, extra_args: &[&str]| {
-        let agent = Agent::start(&directory, "a", bind_addr, extra_args);
-        agent.wait_for_line(&format!(
-            "peers can join with -a 127.0.0.1:{}",
-            agent.addr.port()
-        ));
-        agent.signal("TERM");
-        let (_, log) = agent.wait_for_exit(TIMEOUT);
-        log.lines()
-            .filter(|line| line.contains("WARN") && line.contains("without a name merge"))
-            .count()
-    };
-    assert_eq!(warnings("0.0.0.0:0", &["-i", "127.0.0.1:0"]), 1);
-    assert_eq!(
-        warnings("0.0.0.0:0", &["-i", "127.0.0.1:0", "--cluster", "named"]),
-        0
-    );
-    assert_eq!(warnings("127.0.0.1:0", &[]), 0);
 }

@@ -20,7 +20,8 @@ async fn node() -> Handle {
 
 #[tokio::test(start_paused = true)]
 async fn history_follows_the_paused_clock() {
-    let (mut service, history) = StatusService::without_thread(&node().await);
+    let (service, history) = StatusService::without_thread(&node().await);
+    let mut service = service.with_public_access();
     tokio::spawn(async {
         let (mut history, mut polls) = (pin!(history), 0);
         poll_fn(|cx| {

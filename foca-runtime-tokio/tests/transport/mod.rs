@@ -6,7 +6,6 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use foca_runtime::testing::memory::{INBOX_MAX, Key, KeyedId, MemoryTransport, Network};
-use foca_runtime_support::log::Log;
 use foca_runtime_tokio::io::{Instant, Transport, WriteMetrics};
 use foca_runtime_tokio::protocol::{Member, Reject};
 use foca_runtime_tokio::{Config, Handle, NodeConfig, PostcardCodec, State, spawn_transport};
@@ -323,20 +322,18 @@ async fn graceful_leave_waits_for_the_transport_within_its_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_plaintext_transport_causes_a_warning() {
-    let log = Log::begin();
-    let network = Network::default();
-    for (n, is_plaintext) in [(1, false), (2, true)] {
-        start_at(
-            &network,
-            key(n),
-            config(n),
-            Script {
+async fn only_a_plaintext_transport_needs_a_secret() {
+    let starts = |is_plaintext, config| {
+        let spy = Spy {
+            inner: Network::default().bind(key(1)).expect("a free key"),
+            script: Arc::new(Mutex::new(Script {
                 is_plaintext,
                 ..Script::default()
-            },
-        );
-        let log = log.text();
-        assert_eq!(log.contains("nothing is encrypted"), is_plaintext, "{log}");
-    }
+            })),
+        };
+        spawn_transport(spy, config).is_ok()
+    };
+    assert!(starts(false, config(1)));
+    assert!(!starts(true, config(1)));
+    assert!(starts(true, config(1).secret("1".repeat(64))));
 }

@@ -9,8 +9,10 @@ pub(crate) mod error;
 #[cfg(test)]
 mod proptests;
 pub(crate) mod secret;
-pub(crate) mod validate;
 
+// Only for foca-agent.
+#[doc(hidden)]
+pub use config::check_unencrypted;
 pub use foca_codec::{
     CheckedEnvelope, ClusterTag, KeyId, KeyUse, Plaintext, SealedEnvelope, SealingKey,
 };

@@ -61,13 +61,11 @@ fn keys_survive_line_endings_encodings_and_whitespace() {
         let secret = Secret::read(&path).expect(&text);
         let expected = key_ids(&Secret::from(keys.join("\n")));
         assert_eq!(key_ids(&secret), expected, "{text:?}");
-        let prepared = secret.prepare(ClusterTag::DEFAULT).expect(&text);
-        assert_eq!(key_ids(&prepared), expected, "{text:?}");
     }
 }
 
 #[test]
-fn damaged_key_is_never_a_passphrase_and_never_printed() {
+fn damaged_key_is_rejected_and_never_printed() {
     let mut rng = Rng(0x5EC2_E700_0000_0002);
     for _ in 0..500 {
         let key = rng.key();

@@ -65,7 +65,8 @@ pub trait Io<A = SocketAddr> {
     }
 
     /// Returns the local address of the socket, if known. [`start`](crate::start) checks that the
-    /// socket can receive from the IP family of the node's advertised address.
+    /// socket can receive from the IP family of the node's advertised address, and that a node
+    /// without a secret is on loopback. With `None`, it judges the advertised address instead.
     fn bound_to(&self) -> Option<SocketAddr> {
         None
     }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::harness::{TIMEOUT, command, directory, launcher, run_to_completion};
+use crate::support::harness::{SECRET, TIMEOUT, command, directory, launcher, run_to_completion};
 
 /// Pages whose TOML blocks are all agent configuration.
 const PAGES: [&str; 4] = [
@@ -26,7 +26,7 @@ fn toml_blocks(page: &str) -> Vec<String> {
 fn toml_examples_pass_the_config_check() {
     let directory = directory("doc-examples");
     let root = directory.to_str().expect("UTF-8");
-    fs::write(directory.join("secret.txt"), "a long enough passphrase").expect("a file");
+    fs::write(directory.join("secret.txt"), SECRET).expect("a file");
     let config = directory.join("agent.toml");
     for page in PAGES {
         let examples = toml_blocks(page);
@@ -50,7 +50,7 @@ fn toml_examples_pass_the_config_check() {
 fn default_config_is_valid_with_all_its_examples() {
     let directory = directory("default-config");
     let root = directory.to_str().expect("UTF-8");
-    fs::write(directory.join("secret.txt"), "a long enough passphrase").expect("a file");
+    fs::write(directory.join("secret.txt"), SECRET).expect("a file");
     let text = include_str!("../../../agent.toml")
         .replace("/etc/foca", root)
         .replace("/var/lib/foca", root);

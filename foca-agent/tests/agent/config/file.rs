@@ -4,7 +4,9 @@ use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::support::harness::{Agent, TIMEOUT, command, directory, launcher, run_to_completion};
+use crate::support::harness::{
+    Agent, SECRET, TIMEOUT, command, directory, launcher, run_to_completion,
+};
 
 const UNKNOWN_KEY: &str = "unknown key zone: `foca-agent run --help` lists the options";
 
@@ -17,7 +19,7 @@ fn config_file_is_checked_loaded_and_reloaded() {
         path.to_str().expect("UTF-8").to_owned()
     };
     let tags = write("tags", "rack=7\nzone=b\n");
-    let secret = write("secret", "a long enough passphrase\n");
+    let secret = write("secret", SECRET);
     let text = format!(
         "bind = \"127.0.0.1:0\"\ncluster = \"config\"\ntags = '{tags}'\nsecret-file = '{secret}'\n"
     );
@@ -30,7 +32,7 @@ fn config_file_is_checked_loaded_and_reloaded() {
         report.contains("\ntag = { \"rack\" = \"7\", \"zone\" = \"a\" }\n# key "),
         "{report}"
     );
-    assert!(!report.contains("passphrase"), "{report}");
+    assert!(!report.contains(SECRET), "{report}");
     let again = write("again.toml", &report);
     let check = run_to_completion(TIMEOUT, command(&["run", "--config", &again, "--check"]));
     assert_eq!(String::from_utf8(check.stdout).expect("UTF-8"), report);

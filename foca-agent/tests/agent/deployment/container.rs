@@ -2,10 +2,8 @@
 
 use std::fs;
 
-use crate::support::harness::{Agent, directory, launcher};
+use crate::support::harness::{Agent, SECRET, directory, launcher};
 use crate::support::namespace::{agent, is_isolated, run};
-
-const SECRET: &str = "a long enough passphrase";
 
 /// Returns the page's text from the first `start` to the next `end`.
 fn excerpt(start: &str, end: &str) -> String {

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::harness::{Process, TIMEOUT, command, directory, launcher, signal};
+use crate::support::harness::{Process, SECRET, TIMEOUT, command, directory, launcher, signal};
 
 const RUN: [&str; 3] = ["run", "127.0.0.1:0", "--control=none"];
 
@@ -11,7 +11,7 @@ fn input_that_does_not_arrive_is_named() {
     let directory = directory("hung-inputs");
     let agents = [
         ("--config", "name = 'db1'"),
-        ("--secret-file", "correct horse battery staple"),
+        ("--secret-file", SECRET),
         ("--tags", "role=db"),
     ]
     .map(|(option, contents)| {
@@ -33,7 +33,7 @@ fn input_that_does_not_arrive_is_named() {
 #[test]
 fn file_that_hangs_a_reload_is_named() {
     let directory = directory("hung-reloads");
-    let secret = "correct horse battery staple";
+    let secret = SECRET;
     let agents = [
         (Some("--config"), "config", "name = 'db1'"),
         (Some("--secret-file"), "secret", secret),

@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use crate::support::client::{TestCluster, cli, cli_output};
 use crate::support::harness::{
-    Agent, TIMEOUT, command, directory, launcher, run_to_completion, runtime_directory, wait_until,
+    Agent, SECRET, TIMEOUT, command, directory, launcher, run_to_completion, runtime_directory,
+    wait_until,
 };
 
 /// A typical serf handler script.
@@ -112,7 +113,7 @@ run = "echo wrong >> $OUT"
     fs::write(&config, text).expect("a file");
     let mut run = command(&["run", "--name", "a", "--config"]);
     run.arg(&config).env("OUT", &out);
-    run.env("FOCA_SECRET", "nobody else has to know it");
+    run.env("FOCA_SECRET", SECRET);
     let agent = Agent::spawn(run, directory.join("members"));
     wait_for(&out, "member-join\n");
     agent.wait_for_line("timed out after 3s: stuck");
@@ -177,7 +178,7 @@ mv "$OUT.new" "$OUT"
 fn handlers_receive_events_and_respond_to_queries() {
     let cluster = TestCluster::new("heard");
     let secret = directory("heard-secret").join("secret");
-    fs::write(&secret, "a long enough passphrase").expect("a file");
+    fs::write(&secret, SECRET).expect("a file");
     let secret = ["--secret-file", secret.to_str().expect("UTF-8")];
     let out = directory("heard-out").join("out");
     let log =

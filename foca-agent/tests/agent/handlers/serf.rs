@@ -67,32 +67,24 @@ fn query_goes_to_the_most_specific_handler() {
 }
 
 #[test]
-fn json_files_of_serf_are_named_as_such() {
+fn json_files_of_serf_are_refused() {
     let path = directory("serf-files").join("file");
     let check_file = |option, text: &str| {
         fs::write(&path, text).expect("a file");
         check(&[option, path.to_str().expect("UTF-8")])
     };
-    let key = "5K9OtfP7efFrNKe5WCQvXvnaXJ5cWP0SvXiwe0kkjM4=";
-    let (keyring, one_line) = (format!("[\n  \"{key}\"\n]"), format!("[\"{key}\"]\n"));
-    for (option, text, expected) in [
-        ("--secret-file", &*keyring, 8),
-        ("--secret-file", &one_line, 0),
-        ("--tags", "{\n  \"role\": \"web\"\n}", 9),
-        ("--tags", r#"{"role":"web"}"#, 9),
-        ("--tags", "{}", 9),
-    ] {
-        let (code, _, log) = check_file(option, text);
-        assert_eq!(code, Some(expected), "{text}: {log}");
-        assert!(
-            log.contains("is JSON") && !log.contains(key),
-            "{text}: {log}"
-        );
+    for text in ["{\n  \"role\": \"web\"\n}", r#"{"role":"web"}"#, "{}"] {
+        let (code, _, log) = check_file("--tags", text);
+        assert!(code == Some(9) && log.contains("is JSON"), "{text}: {log}");
     }
     assert!(!check_file("--tags", "{{ tags }}").2.contains("JSON"));
-    // The key ID is that of version 0.1.5.
-    let (_, settings, _) = check_file("--secret-file", &one_line);
-    assert!(settings.contains("# key 77ba7378,"), "{settings}");
+
+    let key = "5K9OtfP7efFrNKe5WCQvXvnaXJ5cWP0SvXiwe0kkjM4=";
+    for text in [format!("[\n  \"{key}\"\n]"), format!("[\"{key}\"]\n")] {
+        let (code, _, log) = check_file("--secret-file", &text);
+        assert_eq!(code, Some(8), "{text}: {log}");
+        assert!(log.contains("is not a key") && !log.contains(key), "{log}");
+    }
 }
 
 #[test]

@@ -28,8 +28,9 @@ fn long_join_leaves_room_for_acks_and_finds_the_last_seed() {
     let cluster = TestCluster::new("long-join");
     thread::scope(|scope| {
         for (name, commands, abandoned) in [("one", 1, 0), ("four", 4, 0), ("retried", 1, 6)] {
-            let (agent, socket) = cluster.start_at(name, "10.9.1.1:0", &[]);
-            let (live, _) = cluster.start_at(&format!("{name}-seed"), "10.9.1.1:0", &[]);
+            let (agent, socket) = cluster.start_at(name, "10.9.1.1:0", &["--plaintext=send"]);
+            let (live, _) =
+                cluster.start_at(&format!("{name}-seed"), "10.9.1.1:0", &["--plaintext=send"]);
             scope.spawn(move || {
                 let (agent, live) = (agent, live);
                 let absent = (1..=255).map(|host| format!("10.9.0.{host}:7946"));

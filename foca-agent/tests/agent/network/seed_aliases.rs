@@ -21,6 +21,7 @@ fn seed_is_joined_through_any_address_of_its_host() {
             command
                 .args(["-i", &format!("{ip}:{own_port}")])
                 .args(["-a", &format!("{seed}:{port}")])
+                .args(secret.is_none().then_some("--plaintext=send"))
                 .envs(secret.map(|secret| ("FOCA_SECRET", secret)));
             Agent::spawn(command, directory.join(own_port.to_string()))
         };

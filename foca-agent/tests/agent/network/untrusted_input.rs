@@ -5,7 +5,9 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::client::{TestCluster, cli};
-use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
+use crate::support::harness::{
+    Agent, SECRET, TIMEOUT, command, directory, run_to_completion, wait_until,
+};
 
 const DATAGRAMS: usize = 20_000;
 
@@ -17,7 +19,7 @@ fn garbage_is_rejected_without_flooding_the_log() {
 #[test]
 fn garbage_is_rejected_with_encryption() {
     let file = directory("hostile-secret").join("secret");
-    std::fs::write(&file, "correct horse battery staple").expect("a file");
+    std::fs::write(&file, SECRET).expect("a file");
     let path = file.to_str().expect("UTF-8");
     survive_garbage("hostile-sealed", &["--secret-file", path]);
 }

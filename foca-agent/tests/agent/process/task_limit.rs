@@ -164,7 +164,7 @@ async fn event_history_starts_after_the_limit() {
     setuid(Uid::from_raw(NOBODY)).expect("root");
     let (soft, hard) = getrlimit(Resource::RLIMIT_NPROC).expect("a limit");
     setrlimit(Resource::RLIMIT_NPROC, 0, hard).expect("a lower limit");
-    let mut service = StatusService::new(&node);
+    let mut service = StatusService::new(&node).with_public_access();
     let mut get = |path| {
         let request = http::Request::get(path).body(()).expect("a request");
         service.call(request).into_inner().expect("infallible")

@@ -16,7 +16,17 @@ pub(crate) fn send(agent: &Agent, method: &str, path: &str) -> String {
         let (_, rest) = log.iter().find_map(|line| line.split_once("http://"))?;
         rest.strip_suffix('/').map(str::to_owned)
     });
-    let mut stream = TcpStream::connect(&addr).expect("it listens");
+    send_to(&addr, method, path)
+}
+
+/// Sends a `GET` request to `addr`, and returns the response including its headers.
+#[cfg(target_os = "linux")]
+pub(crate) fn get_at(addr: &str, path: &str) -> String {
+    send_to(addr, "GET", path)
+}
+
+fn send_to(addr: &str, method: &str, path: &str) -> String {
+    let mut stream = TcpStream::connect(addr).expect("it listens");
     stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     let request = format!("{method} {path} HTTP/1.1\r\nHost: {addr}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("it reads");

@@ -245,16 +245,6 @@ fn unresolved_seeds_are_a_fault_until_one_resolves() {
 }
 
 #[test]
-fn pem_secret_is_a_warning_and_a_fault_until_it_is_replaced() {
-    let log = Log::begin();
-    let member = Net::new().member_with(0, |config| config.secret("-----BEGIN PRIVATE KEY-----"));
-    assert!(log.text().contains("is a PEM header"), "{}", log.text());
-    assert_eq!(member.handle.diagnostics().faults[0].kind, "public_secret");
-    member.handle.set_secret([7; 32]).expect("a key");
-    assert_eq!(member.handle.diagnostics().faults, []);
-}
-
-#[test]
 fn silent_seed_on_the_default_port_is_reported_with_the_own_port() {
     let log = Log::begin();
     let net = Net::new();

@@ -1,40 +1,127 @@
-//! Warnings and counters about encryption.
+//! When a node needs a secret, and the counters of encryption.
+
+use std::io;
+use std::net::SocketAddr;
+use std::task::{Context, Poll};
 
 use foca_runtime::crypto::{CheckedEnvelope, Plaintext};
-use foca_runtime::io::Instant;
+use foca_runtime::error::{SecretError, StartError};
+use foca_runtime::io::{Instant, Io};
 use foca_runtime::protocol::Node;
-use foca_runtime::{NodeConfig, NodeId, PostcardCodec, Secret, start};
+use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec, start};
 
-use crate::support::log::Log;
 use crate::support::sim::Net;
 
 fn config(n: u16) -> NodeConfig {
     NodeConfig::new(NodeId::new(Net::addr(n), 1), PostcardCodec)
 }
 
-#[test]
-fn unencrypted_traffic_is_a_warning_unless_the_application_chose_it() {
-    let warns = |config: NodeConfig<_, _>| {
-        let log = Log::begin();
-        drop(start(config, Net::new().io(0)).expect("a node"));
-        log.text().contains("nothing is encrypted")
-    };
-    assert!(warns(config(0)));
-    assert!(!warns(config(0).secret([1; 32])));
-    assert!(!warns(config(0).envelope(CheckedEnvelope::default())));
-    assert!(!warns(config(0).plaintext(Plaintext::Send)));
+/// A transport on which nothing ever arrives.
+struct Void {
+    bound: Option<SocketAddr>,
+    is_encrypted: bool,
+}
+
+impl Io for Void {
+    fn now(&self) -> Instant {
+        Instant::ZERO
+    }
+
+    fn poll_recv(
+        &mut self,
+        _: &mut Context<'_>,
+        _: &mut [u8],
+    ) -> Poll<io::Result<(usize, SocketAddr)>> {
+        Poll::Pending
+    }
+
+    fn poll_send(&mut self, _: &mut Context<'_>, _: &[u8], _: SocketAddr) -> Poll<io::Result<()>> {
+        Poll::Pending
+    }
+
+    fn poll_sleep(&mut self, _: &mut Context<'_>, _: Instant) -> Poll<()> {
+        Poll::Pending
+    }
+
+    fn bound_to(&self) -> Option<SocketAddr> {
+        self.bound
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.is_encrypted
+    }
 }
 
 #[test]
-fn only_a_passphrase_beyond_ascii_is_a_warning() {
-    let warns = |passphrase: &str| {
-        let log = Log::begin();
-        let keys = Secret::from(passphrase).keys(Default::default());
-        assert_eq!(keys.map(|keys| keys.len()), Ok(1));
-        log.text().contains("WARN")
+fn node_without_a_secret_starts_only_if_it_is_bound_to_loopback() {
+    for (bound, advertised, expected) in [
+        (Some("127.0.0.9:1"), "127.0.0.9:1", None),
+        (Some("[::1]:1"), "[::1]:1", None),
+        (Some("[::ffff:127.0.0.1]:1"), "127.0.0.1:1", None),
+        (Some("127.0.0.1:1"), "192.0.2.1:1", None),
+        (Some("0.0.0.0:1"), "127.0.0.1:1", Some(StartError::NoSecret)),
+        (Some("[::]:1"), "[::1]:1", Some(StartError::NoSecret)),
+        (
+            Some("192.0.2.1:1"),
+            "192.0.2.1:1",
+            Some(StartError::NoSecret),
+        ),
+        (None, "127.0.0.1:1", None),
+        (None, "192.0.2.1:1", Some(StartError::NoSecret)),
+    ] {
+        let config = NodeConfig::new(NodeId::new(advertised.parse().unwrap(), 1), PostcardCodec);
+        let io = Void {
+            bound: bound.map(|addr| addr.parse().unwrap()),
+            is_encrypted: false,
+        };
+        assert_eq!(start(config, io).err(), expected, "{bound:?} {advertised}");
+    }
+}
+
+#[test]
+fn protection_or_the_opt_out_allows_any_address() {
+    let error = |config: NodeConfig, is_encrypted| {
+        let bound = Some(Net::addr(0));
+        start(
+            config,
+            Void {
+                bound,
+                is_encrypted,
+            },
+        )
+        .err()
     };
-    assert!(!warns("cafe au lait, s'il vous plait"));
-    assert!(warns("café au lait, s'il vous plaît"));
+    assert_eq!(error(config(0), true), None);
+    assert_eq!(error(config(0).secret([1; 32]), false), None);
+    assert_eq!(
+        error(config(0).envelope(CheckedEnvelope::default()), false),
+        None
+    );
+    assert_eq!(error(config(0).plaintext(Plaintext::Send), false), None);
+
+    let no_secret = Some(StartError::NoSecret);
+    assert_eq!(error(config(0).cluster("named"), false), no_secret);
+    assert_eq!(
+        error(config(0).config(Config::lan().foca2()), false),
+        no_secret
+    );
+    let missing = Some(StartError::Secret(SecretError::Missing));
+    assert_eq!(
+        error(config(0).plaintext(Plaintext::Accept), false),
+        missing
+    );
+}
+
+#[test]
+fn cluster_name_and_envelope_exclude_each_other() {
+    let own = CheckedEnvelope::default;
+    for config in [
+        config(0).envelope(own()).cluster("a"),
+        config(0).cluster("a").envelope(own()),
+    ] {
+        let error = Node::new(config, Instant::ZERO).err();
+        assert_eq!(error, Some(StartError::ClusterAndEnvelope));
+    }
 }
 
 #[test]

@@ -26,6 +26,11 @@ struct Script {
 struct ScriptedIo(Rc<RefCell<Script>>);
 
 impl Io for ScriptedIo {
+    /// No real host can reach this socket.
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn now(&self) -> Instant {
         Instant::ZERO + self.0.borrow().elapsed
     }

@@ -170,6 +170,11 @@ struct BlockingIo {
 }
 
 impl Io for BlockingIo {
+    /// No real host can reach this socket.
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn now(&self) -> Instant {
         run_hook(&self.hook, Call::Other);
         self.inner.now()

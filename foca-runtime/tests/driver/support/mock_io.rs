@@ -65,6 +65,11 @@ struct MockIo {
 }
 
 impl Io for MockIo {
+    /// No real host can reach this socket.
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn now(&self) -> Instant {
         self.inner.now()
     }

@@ -173,6 +173,7 @@ impl Cluster {
         for n in 0..size {
             let config = NodeConfig::new(NodeId::new(Net::addr(n), 1), PostcardCodec)
                 .config(config.clone())
+                .plaintext(foca_runtime::crypto::Plaintext::Send)
                 .broadcasts(Heard::default())
                 .seeds([Net::addr(0)])
                 .random_seed(salted(1_000 * seed + u64::from(n)));

@@ -178,8 +178,9 @@ fn scrape(manifest: &Manifest, pods: &[Pod<'_>]) {
             assert!(metrics.body.contains("foca_members{"), "{}", metrics.body);
         }
     }
-    for name in ["other.example", &format!("{qualified}.other.example")] {
-        assert_eq!(discover(name).status, "421", "{name}");
+    for path in ["/", "/v1/members", "/v1/events"] {
+        let response = get(addr, "localhost", path).expect("a response");
+        assert_eq!(response.status, "403", "{path}");
     }
 }
 
