@@ -90,7 +90,7 @@ def test_election_without_candidates_is_logged(
     caplog: pytest.LogCaptureFixture, *, is_waiting: bool
 ) -> None:
     with blocking.join(ANY, profile="fast", tags={"role": "worker"}) as node:
-        election = node.election(role="wroker")
+        election = node.election(quorum=1, role="wroker")
         deadline = time.monotonic() + 10
         while "too few active members" not in caplog.text:
             assert time.monotonic() < deadline

@@ -46,7 +46,7 @@ def job(tick):
 def join_and_schedule(*args, join=blocking.join, **options):
     node = join(*args, **options, profile="local", tags={"role": "worker"})
     node.serve(lambda query: "finished\\n")
-    node.election(role="worker").every(1, job, timeout=60)
+    node.election(quorum=1, role="worker").every(1, job, timeout=60)
     return node
 
 blocking.join = join_and_schedule

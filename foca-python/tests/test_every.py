@@ -37,7 +37,7 @@ def test_failures_and_a_hang_do_not_stop_a_job(caplog: pytest.LogCaptureFixture)
 
     async def main() -> None:
         async with foca_cluster.join(ANY, **OPTIONS) as node:
-            election = node.election(role="worker")
+            election = node.election(quorum=1, role="worker")
             for job in (stops, exits, hangs):
                 election.every(1, job, timeout=0.2)
             while min(map(calls.count, ["stops", "exits", "hangs"])) < 2:  # noqa: ASYNC110
@@ -53,7 +53,7 @@ def test_leave_waits_for_a_run_unless_it_is_cancelled() -> None:
     async def main() -> None:
         ticks: asyncio.Queue[int] = asyncio.Queue()
         node = foca_cluster.join(ANY, **OPTIONS)
-        election = node.election(role="worker")
+        election = node.election(quorum=1, role="worker")
         election.every(1, lambda tick: asyncio.Event().wait(), timeout=600)
         election.every(1, ticks.put, timeout=600)
         await ticks.get()
@@ -89,9 +89,9 @@ def test_job_can_step_down_and_leave() -> None:
             second.leave()
             done.put("left")
 
-        election = first.election(role="worker")
+        election = first.election(quorum=1, role="worker")
         election.every(1, step_down, timeout=600)
-        second.election(role="worker").every(1, leave, timeout=600)
+        second.election(quorum=1, role="worker").every(1, leave, timeout=600)
         seen = set()
         while len(seen) < 2:
             seen.add(done.get(timeout=60))
@@ -104,7 +104,7 @@ def test_step_down_waits_until_followers_have_forgotten_the_tick(
     ticks: queue.Queue[int] = queue.Queue()
     # With `lan`, a short stall of a busy machine does not interrupt the leader.
     with blocking.join(ANY, tags={"role": "worker"}) as node:
-        election = node.election(role="worker")
+        election = node.election(quorum=1, role="worker")
         election.every(1, ticks.put, timeout=600)
         ticks.get(timeout=60)
         election.step_down()
@@ -130,7 +130,7 @@ def test_restarted_lifespan_task_replaces_its_jobs() -> None:
 
         async def work(node: foca_cluster.Node) -> None:
             attempt = next(attempts)
-            election = node.election(role="worker")
+            election = node.election(quorum=1, role="worker")
             election.every(1, lambda tick: runs.put((tick, "a", attempt)), timeout=60)
             election.every(1, lambda tick: runs.put((tick, "b", attempt)), timeout=60)
             if attempt == 1:
@@ -159,7 +159,7 @@ def job(tick):
     time.sleep(0.3)
     print(node.query(node.addr, "any", timeout=60).decode(), flush=True)
 
-election = node.election(role="worker")
+election = node.election(quorum=1, role="worker")
 election.every(1, lambda tick: time.sleep(600), timeout=0.1)
 election.every(1, job, timeout=600)
 running.wait()
@@ -198,7 +198,7 @@ def hang(tick):
     running.set()
     time.sleep(600)
 
-node.election(role="worker").every(1, hang, timeout=0.1)
+node.election(quorum=1, role="worker").every(1, hang, timeout=0.1)
 with logging.lastResort.lock:
     # On a busy machine, an earlier warning can block the scheduler before the first run.
     running.wait(10)
@@ -229,7 +229,7 @@ def test_invalid_arguments_are_rejected_at_once() -> None:
         (1, generator, 1, TypeError, "generator"),
     ]
     with blocking.join(ANY) as node:
-        election = node.election(role="worker")
+        election = node.election(quorum=1, role="worker")
         for period, job, timeout, error, words in cases:
             with pytest.raises(error, match=words):
                 election.every(period, job, timeout=timeout)

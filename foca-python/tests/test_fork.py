@@ -260,7 +260,8 @@ in_child(work)
 # The job's timeout is far longer than the test waits.
 PARENT_HAS_A_JOB = """
 node = join()
-node.election().every(3600, abs, timeout=600)
+node.set_tag("role", "worker")
+node.election(quorum=1, role="worker").every(3600, abs, timeout=600)
 while "job_ticks_skipped" not in node.stats():
     time.sleep(0.01)
 in_child(node.leave)

@@ -24,7 +24,7 @@ def job(tick):
 
 def join_and_schedule(addr, join=blocking.join, **_):
     node = join(addr, profile="local", tags={"role": "worker"})
-    node.election(role="worker").every(1, job, timeout=60)
+    node.election(quorum=1, role="worker").every(1, job, timeout=60)
     return node
 
 blocking.join = join_and_schedule

@@ -57,9 +57,9 @@ def test_task_that_joined_an_election_steps_down_and_restarts(
         ran_thrice = asyncio.Event()
 
         async def work(node: Node) -> None:
-            await node.election(role="worker").elected()
+            await node.election(quorum=1, role="worker").elected()
             for tags in observed:
-                assert node.election(**tags).leadership is None
+                assert node.election(quorum=1, **tags).leadership is None
             runs.append(node.addr)
             if len(runs) < 3:
                 raise ConnectionError("no database")

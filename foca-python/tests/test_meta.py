@@ -163,4 +163,4 @@ def test_filters_accept_a_tag_named_like_an_argument(key: str) -> None:
     with blocking.join("127.0.0.1:0", profile="local", tags={key: "a"}) as node:
         assert node.ring(**{key: "a"}).owners("key", 1) == list(node.members)
         assert node.ring(**{key: "b"}).owners("key", 1) == []
-        node.election(**{key: "a"}).elected(timeout=20)
+        node.election(quorum=1, **{key: "a"}).elected(timeout=20)

@@ -236,7 +236,9 @@ async fn hung_job_keeps_the_leadership_only_until_its_timeout() -> Result<()> {
 
     cluster.waits_for_jobs = false;
     let observer = &cluster.members[2].node;
-    let election = observer.election(|member| member.tag("role") == "counter");
+    let election = observer
+        .election(|member| member.tag("role") == "counter")
+        .quorum(1);
     for (time, leader) in [(29_000, addr(0)), (36_000, addr(1))] {
         cluster.run_until(time).await;
         let seen = election.leader().map(|member| member.id.socket_addr());

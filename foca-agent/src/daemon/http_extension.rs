@@ -67,7 +67,6 @@ impl Extension {
     fn metrics(&self) -> String {
         let mut text = self.handlers.metrics();
         text.push_str(&crate::metrics::render());
-        text.extend(self.election.as_ref().map(Election::metrics));
         text
     }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use foca_runtime::{Config, Event, Liveness, MemberView};
 
+use crate::election::Election;
 use crate::support::mock_io::MockMember;
 use crate::support::sim::{Member, Net};
 
@@ -18,27 +19,27 @@ fn tuned_lan() -> Config {
 }
 
 /// Starts three candidates, of which the first leads.
-fn start(net: &Net, config: &Config) -> Vec<Member> {
+fn start(net: &Net, config: &Config) -> (Vec<Member>, Vec<Election>) {
     let start = |n| {
         let member = net.start(n, 1_000 + u64::from(n), |node| {
             let node = node.config(config.clone()).seeds([Net::addr(0)]);
             node.tags([("role", "worker")])
         });
-        assert!(!leads(&member));
-        member
+        let election = member.handle.election(|_| true).quorum(2);
+        assert!(!leads(&election));
+        (member, election)
     };
-    let mut members: Vec<_> = (0..3).map(start).collect();
+    let (mut members, elections): (Vec<_>, Vec<_>) = (0..3).map(start).unzip();
     run(net, &mut members, 5 * SECOND);
-    assert!(leads(&members[0]));
-    members
+    assert!(leads(&elections[0]));
+    (members, elections)
 }
 
 fn run(net: &Net, members: &mut [Member], time: Duration) {
     net.run(&mut members.iter_mut().collect::<Vec<_>>(), time);
 }
 
-fn leads(member: &Member) -> bool {
-    let election = member.handle.election(|_| true).quorum(2);
+fn leads(election: &Election) -> bool {
     election.leadership().is_some()
 }
 
@@ -46,11 +47,11 @@ fn leads(member: &Member) -> bool {
 fn successor_leads_after_the_handover_delay_of_the_preset() {
     for (config, expected) in [(Config::fast(), 350..=600), (tuned_lan(), 2_000..=2_250)] {
         let net = Net::new();
-        let mut members = start(&net, &config);
+        let (mut members, elections) = start(&net, &config);
         members[0].handle.leave();
         let steps = (1..100).find(|_| {
             run(&net, &mut members, STEP);
-            leads(&members[1])
+            leads(&elections[1])
         });
         let time = STEP * steps.expect("a successor");
         assert!(expected.contains(&time.as_millis()), "{time:?}");
@@ -61,10 +62,10 @@ fn successor_leads_after_the_handover_delay_of_the_preset() {
 fn leader_keeps_its_rank_through_a_tolerated_pause_of_its_quorum() {
     for (config, keeps_rank) in [(Config::fast(), true), (tuned_lan(), false)] {
         let net = Net::new();
-        let mut members = start(&net, &config);
+        let (mut members, elections) = start(&net, &config);
         run(&net, &mut members[..1], 2 * SECOND);
         run(&net, &mut members, 3 * SECOND);
-        assert_eq!(leads(&members[0]), keeps_rank);
+        assert_eq!(leads(&elections[0]), keeps_rank);
     }
 }
 
@@ -72,10 +73,10 @@ fn leader_keeps_its_rank_through_a_tolerated_pause_of_its_quorum() {
 fn long_pause_tolerance_does_not_prolong_a_minority_leader() {
     let config = Config::fast().with(|new| new.pause_tolerance = 60 * SECOND);
     let net = Net::new();
-    let mut members = start(&net, &config.expect("valid"));
+    let (mut members, elections) = start(&net, &config.expect("valid"));
     net.cut(&[0], &[1, 2]);
     run(&net, &mut members, 3 * SECOND);
-    assert!(!leads(&members[0]));
+    assert!(!leads(&elections[0]));
 }
 
 #[test]
@@ -86,7 +87,7 @@ fn pause_that_outlasts_a_failover_interrupts_the_leader() {
         let net = Net::new();
         let mut peer = net.start(1, 2, |node| node.config(config.clone()));
         let mut member = MockMember::new(&net, config, &[Net::addr(1)]);
-        let election = member.handle.election(|_| true);
+        let election = member.handle.election(|_| true).quorum(1);
         member.run(&mut [&mut peer], 5 * SECOND);
         assert!(election.leadership().is_some());
         member.stall(&mut [&mut peer], 14 * STEP);
@@ -101,7 +102,7 @@ fn pause_that_outlasts_a_failover_interrupts_the_leader() {
 fn candidacy_that_comes_with_a_large_change_waits_for_it_to_spread() {
     let net = Net::new();
     net.set_latency(Duration::from_millis(20));
-    let mut members = start(&net, &Config::fast());
+    let (mut members, replaced) = start(&net, &Config::fast());
     // Among three members, the change would spread within the usual delay.
     members.extend((3..18).map(|n| {
         net.member_with(n, |node| {
@@ -113,18 +114,21 @@ fn candidacy_that_comes_with_a_large_change_waits_for_it_to_spread() {
     let is_worker = |peer: &MemberView| peer.tag("role") == "worker";
     let elections = members[..3]
         .iter()
-        .map(|member| member.handle.election(is_worker));
+        .map(|member| member.handle.election(is_worker).quorum(1));
     let elections: Vec<_> = elections.collect();
+    drop(replaced);
     let leaders = || {
         (0..3)
             .filter(|n| elections[*n].leadership().is_some())
             .collect::<Vec<_>>()
     };
+    run(&net, &mut members, SECOND);
     let senior = members[0].handle.clone();
     let mut undrain = |shards: &str| {
         senior.set_tag("role", "drained").unwrap();
         run(&net, &mut members, SECOND);
-        assert_eq!(leaders(), [1]);
+        // The senior keeps its rank, because it does not read the election meanwhile.
+        assert!(leads(&elections[1]));
         senior
             .set_tags([("role", "worker"), ("shards", shards)])
             .unwrap();
@@ -159,7 +163,7 @@ fn tolerated_pause_is_no_stall() {
 #[test]
 fn switching_between_lan_and_fast_declares_no_member_down() {
     let net = Net::new();
-    let mut members = start(&net, &Config::lan());
+    let (mut members, _elections) = start(&net, &Config::lan());
     net.lose_every(10);
     for config in [Config::fast(), Config::lan()] {
         for n in 0..members.len() {

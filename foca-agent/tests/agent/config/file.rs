@@ -146,6 +146,7 @@ fn flag_may_rely_on_a_key_of_the_file() {
 
     for (option, value, required, keys) in [
         ("quorum", "3", "election", "election = 'cron'\nquorum = 2"),
+        ("election", "db", "quorum", "election = 'cron'\nquorum = 2"),
         ("http-host", "db1", "http", "http = '127.0.0.1:0'"),
     ] {
         let flag = format!("--{option}={value}");

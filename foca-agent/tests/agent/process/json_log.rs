@@ -8,7 +8,7 @@ use crate::support::harness::{HANG_TIMEOUT, command, directory, run_to_completio
 fn fatal_errors_are_json() {
     let directory = directory("json-errors");
     std::fs::write(directory.join("json.toml"), "log = 'json'").expect("a file");
-    let standby = "standby 127.0.0.1:0 --log=json --election=a";
+    let standby = "standby 127.0.0.1:0 --log=json";
     for (line, code, cause) in [
         ("run 127.0.0.1:0 --log=json --tags=missing", 9, "missing"),
         (

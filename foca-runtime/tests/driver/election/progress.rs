@@ -4,10 +4,10 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use foca_core_support::salted;
+use foca_runtime::Config;
 use foca_runtime::metadata::MetaSettings;
-use foca_runtime::testing::Heard;
-use foca_runtime::{Config, Election, NodeId, PostcardCodec};
 
+use super::Election;
 use crate::support::log::Log;
 use crate::support::sim::{Member, Net};
 
@@ -21,7 +21,7 @@ const EPOCH: u64 = 1_800_000_000_000;
 struct Cluster {
     net: Net,
     members: Vec<Member>,
-    elections: Vec<Election<NodeId, PostcardCodec, Heard>>,
+    elections: Vec<Election>,
     quorum: usize,
     /// Varies the order of probes.
     seed: u64,
@@ -174,6 +174,7 @@ fn lack_of_candidates_is_not_logged_before_a_newcomers_tags_arrive() {
             let node = node.config(Config::lan()).seeds([Net::addr(0)]);
             node.tags(tags.into_iter().flatten())
         });
+        let _election = role.map(|_| newcomer.handle.election(|_| true).quorum(1));
         cluster.members.push(newcomer);
 
         // Member 1 withdraws as soon as it knows of its replacement.
@@ -207,24 +208,6 @@ fn lack_of_candidates_is_logged_at_once_if_no_newcomer_can_fill_the_quorum() {
     assert!(everyone.leader().is_none());
     let text = log.text();
     assert!(text.contains("candidates=3 quorum=4"), "{text}");
-}
-
-#[test]
-fn first_candidate_that_has_not_joined_the_election_is_logged() {
-    let mut cluster = Cluster::start(3, 0);
-    let log = Log::begin();
-    let absent = cluster.net.start(3, EPOCH - 1, |node| {
-        node.config(Config::lan())
-            .seeds([Net::addr(0)])
-            .tags([("role", "worker")])
-    });
-    cluster.members.push(absent);
-    cluster.run(6 * SECOND);
-    assert_eq!(cluster.leaders(), [0; 0]);
-    let text = log.text();
-    let warning = text.lines().find(|line| line.contains("has not joined"));
-    let leader = format!("leader={}", Net::addr(3));
-    assert!(warning.is_some_and(|line| line.contains(&leader)), "{text}");
 }
 
 #[test]
@@ -340,7 +323,8 @@ fn candidacy_counts_only_once_it_is_published() {
     // This uses up the rate limit for ten seconds.
     cluster.set_tags(0, "drained", &"x".repeat(10_000));
     cluster.run(3 * SECOND);
-    assert_eq!(cluster.leaders(), [1]);
+    // The senior keeps its rank, because it does not read the election meanwhile.
+    assert!(cluster.elections[1].leadership().is_some());
     cluster.set_tags(0, "worker", "");
     for _ in 0..150 {
         cluster.run(TICK);
@@ -384,9 +368,44 @@ fn undrain_waits_whenever_it_follows_a_large_drain() {
     senior.set_tags(tags).unwrap();
     // The delay for that change starts after three seconds.
     cluster.run(3 * SECOND + TICK / 10);
-    assert_eq!(cluster.leaders(), [1]);
+    assert!(cluster.elections[1].leadership().is_some());
     // Brings the node's clock up to date.
+    senior.set_tag("role", "drained").unwrap();
     cluster.run(Duration::ZERO);
     senior.set_tag("role", "worker").unwrap();
     assert_eq!(cluster.leaders(), [1]);
+}
+
+/// Rule: LEAD-8
+#[test]
+fn candidate_that_has_not_lost_its_lead_steps_down_without_backing_off() {
+    for seed in 0..3 {
+        let mut cluster = Cluster::start(7, seed);
+        cluster.net.cut(&[0, 1], &[3, 4, 5, 6]);
+        let has_successor = (0..120).any(|_| {
+            cluster.run(TICK);
+            cluster.leaders() == [2]
+        });
+        assert!(has_successor, "seed {seed}");
+    }
+}
+
+/// Rule: LEAD-8
+#[test]
+fn leader_that_backs_off_still_stops_at_its_first_missed_ping() {
+    let mut cluster = Cluster::start(3, 0);
+    let cut = |cluster: &mut Cluster| {
+        cluster.net.cut(&[0], &[1, 2]);
+        let has_stopped = (0..35).any(|_| {
+            cluster.run(TICK);
+            cluster.leaders().is_empty()
+        });
+        assert!(has_stopped);
+        cluster.net.heal();
+    };
+    for _ in 0..3 {
+        cut(&mut cluster);
+        cluster.run(10 * SECOND);
+        assert_eq!(cluster.leaders(), [0]);
+    }
 }

@@ -29,9 +29,10 @@ fn with_objects(check: impl Fn(&MemberHandle, &dyn Debug, &str)) {
 
     let handle = format!("Handle {{ identity: {me:?}, ");
     let listed = format!("MemberView {{ id: {me:?}, state: Alive, is_me: true }}");
-    let objects: [(&dyn Debug, &str); 12] = [
+    let objects: [(&dyn Debug, &str); 13] = [
         (&node, &handle),
         (&node.election(|_| true), &handle),
+        (&node.election(|_| true).quorum(1), &handle),
         (&node.election(|_| true).quorum(3), "quorum: 3"),
         (&node.events(), "Events { .. }"),
         (&node.user_events::<u8>(), "UserEvents { missed: 0, .. }"),

@@ -12,24 +12,32 @@ const SECOND: Duration = Duration::from_secs(1);
 fn traffic(keep_gone: Duration, mut inspect: impl FnMut(&Member)) -> u64 {
     let net = Net::new();
     let start = |n, generation| {
-        net.start(n, generation, |config| {
+        let member = net.start(n, generation, |config| {
             let config = config.config(Config::lan()).seeds([Net::addr(0)]);
             config.retain_departed(keep_gone)
-        })
+        });
+        let election = member.handle.election(|_| true).quorum(1);
+        (member, election)
     };
-    let mut members: Vec<Member> = (0..6).map(|n| start(n, u64::from(n) + 1)).collect();
+    let mut members: Vec<_> = (0..6).map(|n| start(n, u64::from(n) + 1)).collect();
     for second in 0..60 {
         match second {
             20 => drop(members.pop()),
             40 => members.push(start(5, 7)),
             _ => {}
         }
-        for member in &members {
+        for (member, election) in &members {
             // Joining an election and becoming leader are gossiped, so both runs must do it.
-            let _ = member.handle.election(|_| true).leadership();
+            let _ = election.leadership();
             inspect(member);
         }
-        net.run(&mut members.iter_mut().collect::<Vec<_>>(), SECOND);
+        net.run(
+            &mut members
+                .iter_mut()
+                .map(|(member, _)| member)
+                .collect::<Vec<_>>(),
+            SECOND,
+        );
     }
     net.traffic()
 }
@@ -40,7 +48,10 @@ fn getters_do_not_change_traffic() {
         let handle = &member.handle;
         let ring = handle.view().ring(|_| true);
         assert!(!ring.owners("user:42", 2).is_empty());
-        drop((handle.election(|_| true).leader(), handle.readiness()));
+        drop((
+            handle.election(|_| true).quorum(1).leader(),
+            handle.readiness(),
+        ));
         assert!(handle.prometheus().contains("foca_members"));
     });
     assert_eq!(inspected, traffic(Duration::ZERO, |_| {}));

@@ -96,7 +96,7 @@ fn flapping_member_logs_the_cause() {
 fn leader_does_not_lead_after_a_suspend_before_its_driver_has_run() {
     SUSPENDED.set(Duration::from_secs(3_600));
     let mut member = MockMember::new(&Net::new(), Config::lan(), &[]);
-    let election = member.handle.election(|_| true);
+    let election = member.handle.election(|_| true).quorum(1);
     member.run(&mut [], Duration::from_secs(3));
     assert!(election.leadership().is_some());
     SUSPENDED.set(Duration::from_secs(3_660));

@@ -48,7 +48,10 @@ fn lone_leaders(config: &Config, delay: Duration, is_cut_off: bool) -> usize {
     };
     let mut members: Vec<_> = (1..=2).map(start).collect();
     let handles: Vec<_> = members.iter().map(|it| it.handle.clone()).collect();
-    let elections: Vec<_> = handles.iter().map(|it| it.election(|_| true)).collect();
+    let elections: Vec<_> = handles
+        .iter()
+        .map(|it| it.election(|_| true).quorum(1))
+        .collect();
     let mut has_led = [false; 2];
     let have_joined = || handles.iter().all(|it| !it.members().is_empty());
     let mut run = |members: &mut [Member], time| {

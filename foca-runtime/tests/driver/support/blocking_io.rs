@@ -111,7 +111,7 @@ impl BlockingMember {
         });
         let handles = [&handle, &peer.handle];
         let world = World {
-            elections: handles.map(|handle| handle.election(|_| true)),
+            elections: handles.map(|handle| handle.election(|_| true).quorum(1)),
             net,
             handle,
             peer_resumes_at: Cell::new(Instant::ZERO),
