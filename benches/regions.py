@@ -86,7 +86,8 @@ def relaying(lateness: Lateness) -> Iterator[None]:
 @contextlib.contextmanager
 def cluster(kind: type[FocaAgent | SerfAgent], executable: str) -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory() as path:
-        agents = [kind(executable, pathlib.Path(path), number, []) for number in range(AGENTS)]
+        flags = ["--plaintext=send"] if kind is FocaAgent else []
+        agents = [kind(executable, pathlib.Path(path), number, flags) for number in range(AGENTS)]
         for agent in agents:
             agent.bind_host, agent.host, agent.seeds = NEAR_HOST, FAR_HOST, FAR_SEEDS
         try:

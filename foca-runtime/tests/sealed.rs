@@ -245,3 +245,10 @@ fn hostile_datagrams_change_only_counters() {
     assert!(node.poll_event().is_none());
     assert_eq!(node.handle_datagram(NOW, &valid), Ok(()));
 }
+
+#[test]
+fn key_in_place_of_a_path_is_not_printed() {
+    let message = |path: &str| foca_runtime::Secret::read(path).unwrap_err().to_string();
+    assert!(!message(ONE).contains(ONE));
+    assert!(message("missing.txt").contains("missing.txt"));
+}

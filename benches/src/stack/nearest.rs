@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
+use foca_runtime_tokio::crypto::Plaintext;
 use foca_runtime_tokio::{NodeId, bind, spawn};
 
 use crate::stack::tagged_config;
@@ -21,7 +22,8 @@ pub fn print_distances(
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder.enable_all().build()?.block_on(async {
         let config = tagged_config(NodeId::starting_now(advertised), advertised.port().into());
-        let (node, _task) = spawn(bind(addr)?, config.seeds([seed]))?;
+        let config = config.plaintext(Plaintext::Send).seeds([seed]);
+        let (node, _task) = spawn(bind(addr)?, config)?;
         let view = node.ready().await.map_err(io::Error::other)?;
         let peers = view.iter().filter(|member| !member.is_me);
         for peer in node.nearest(peers).await {

@@ -55,6 +55,11 @@ fn to_keys(secret: &Secret, cluster: ClusterTag) -> Result<(String, Vec<usize>),
 
         if Secret::from(line).keys(cluster).is_ok() {
             text += line;
+        } else if is_damaged_key(line) {
+            return Err(format!(
+                "line {number} is a damaged key, which no cluster has accepted: it must have exactly \
+                 64 hexadecimal digits, and nothing else"
+            ));
         } else {
             let key = derive_key(line, cluster).map_err(|error| error.to_string())?;
             text.extend(key.map(|byte| format!("{byte:02x}")));
@@ -72,6 +77,13 @@ fn is_pem_header(line: &str) -> bool {
     line.starts_with("----")
         && (label.starts_with("BEGIN ") || label.starts_with("END "))
         && !label.contains("--")
+}
+
+/// Returns whether `line` is almost a key, or contains one.
+fn is_damaged_key(line: &str) -> bool {
+    let digits = line.chars().filter(char::is_ascii_hexdigit).count();
+    let mut runs = line.split(|char: char| !char.is_ascii_hexdigit());
+    digits >= 40 && digits * 10 >= line.len() * 9 || runs.any(|run| run.len() >= 64)
 }
 
 fn derive_key(passphrase: &str, ClusterTag(tag): ClusterTag) -> argon2::Result<[u8; 32]> {
@@ -125,11 +137,17 @@ mod tests {
                 "line 2 is a PEM",
             ),
             ("elevenchars", "line 1 is too short"),
+            (&KEY[1..], "line 1 is a damaged key"),
+            (&KEY.replace('f', "g"), "line 1 is a damaged key"),
+            (
+                &format!("{KEY} # the key of production"),
+                "line 1 is a damaged key",
+            ),
         ] {
             let error = convert(text).unwrap_err();
             assert!(error.starts_with(problem), "{error}");
         }
-        assert!(convert("twelve chars").is_ok());
+        assert!(convert("twelve chars").is_ok() && convert(&KEY[..32]).is_ok());
         assert!(convert("-----BEGIN KEY----- MC4CAQAwBQYDK2Vw -----END KEY-----").is_ok());
     }
 }

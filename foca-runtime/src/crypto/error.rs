@@ -34,9 +34,10 @@ impl fmt::Display for SecretError {
         match self {
             Self::NotAKey { line } => write!(
                 f,
-                "line {line} is not a key of 64 hexadecimal digits: create one with `foca-agent \
-                 secret FILE`, or start a comment with #. If a running cluster uses the line as a \
-                 passphrase, get its key with `foca-agent secret --convert FILE --cluster NAME`"
+                "line {line} is not a key of 64 hexadecimal digits. For a new cluster, create one \
+                 with `foca-agent secret FILE`, and start comments with #. If a cluster already runs \
+                 with this line, it is a passphrase, even if it is a title: get its key with \
+                 `foca-agent secret --convert FILE --cluster NAME`, where FILE can be /dev/stdin"
             ),
             Self::Keys(KeysError::None) => f.write_str("there is no secret in it"),
             Self::Keys(KeysError::Twice(_)) => f.write_str("two lines have the same secret"),

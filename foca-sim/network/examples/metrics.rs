@@ -10,7 +10,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::{Config, Instant, Member, State};
-use foca_runtime::crypto::Plaintext;
 use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
 use foca_sim_network::levels::DriverMachine;
 use foca_sim_network::{Link, Network};
@@ -80,7 +79,6 @@ impl Schedule {
         let mut config = NodeConfig::new(NodeId::new(process.addr, generation), PostcardCodec)
             .config(profile)
             .cluster(&self.cluster)
-            .plaintext(Plaintext::Send)
             .meta(&())
             .random_seed(process.random_seed)
             .seeds(process.seeds.iter().copied());

@@ -8,7 +8,6 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use foca_runtime_tokio::crypto::Plaintext;
 use foca_runtime_tokio::{Addresses, join};
 use serde_json::Value;
 use tokio::runtime::Runtime;
@@ -510,9 +509,7 @@ fn info_keeps_the_failed_probes_of_a_member_that_publishes_its_name_later() {
     let addrs = Addresses::new()
         .bind(&addr.to_string())
         .and_then(|it| it.seeds([scene.ops.addr.to_string()]));
-    let joining = join(addrs.expect("addresses"), |config| {
-        config.cluster("moves").plaintext(Plaintext::Send)
-    });
+    let joining = join(addrs.expect("addresses"), |config| config.cluster("moves"));
     let (node, task) = runtime.block_on(joining).expect("a node");
     scene.wait_for("", addr, "alive");
     node.set_tags([("name", "web")]).expect("a short tag");

@@ -23,7 +23,7 @@ fn fatal_errors_are_json() {
         ),
         (&format!("{standby} -- true"), 2, "--quorum N"),
         (
-            &format!("{standby} --quorum=1 -- ./missing"),
+            &format!("{standby} --election=a --quorum=1 -- ./missing"),
             127,
             "cannot run",
         ),

@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
 
-use foca_runtime::crypto::{CheckedEnvelope, Plaintext};
+use foca_runtime::crypto::{CheckedEnvelope, ClusterTag, Plaintext, SealedEnvelope};
 use foca_runtime::error::{SecretError, StartError};
 use foca_runtime::io::{Instant, Io};
 use foca_runtime::protocol::Node;
@@ -93,14 +93,15 @@ fn protection_or_the_opt_out_allows_any_address() {
     };
     assert_eq!(error(config(0), true), None);
     assert_eq!(error(config(0).secret([1; 32]), false), None);
-    assert_eq!(
-        error(config(0).envelope(CheckedEnvelope::default()), false),
-        None
-    );
+    let keys = foca_runtime::Secret::from([1; 32]).keys(ClusterTag::DEFAULT);
+    let sealed = SealedEnvelope::new(keys.unwrap(), Instant::ZERO, 0, [0; 12]);
+    assert_eq!(error(config(0).envelope(sealed.unwrap()), false), None);
     assert_eq!(error(config(0).plaintext(Plaintext::Send), false), None);
 
     let no_secret = Some(StartError::NoSecret);
     assert_eq!(error(config(0).cluster("named"), false), no_secret);
+    let checksum = CheckedEnvelope::default();
+    assert_eq!(error(config(0).envelope(checksum), false), no_secret);
     assert_eq!(
         error(config(0).config(Config::lan().foca2()), false),
         no_secret

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use foca_runtime::crypto::Plaintext;
 use foca_runtime::{NodeConfig, NodeId, PostcardCodec, View};
 use foca_sim::Network;
 use foca_sim::levels::DriverMachine;
@@ -22,7 +21,6 @@ impl Fleet {
         let now = self.network.now();
         let id = NodeId::new(addr(host), now.as_micros() + 1);
         let mut config = NodeConfig::new(id, PostcardCodec)
-            .plaintext(Plaintext::Send)
             .random_seed(self.random_seed << 16 | u64::from(host))
             .events_max(1)
             .seeds([addr(seed)]);

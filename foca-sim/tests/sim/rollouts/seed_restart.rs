@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use foca_runtime::crypto::Plaintext;
 use foca_runtime::protocol::Member;
 use foca_runtime::{NodeConfig, NodeId, PostcardCodec};
 use foca_sim::Network;
@@ -107,7 +106,6 @@ fn known_members(size: u16, listing: u16, random_seed: u64) -> Network<DriverMac
     for host in 0..size {
         let peers = (0..size).filter(|peer| *peer != host);
         let config = NodeConfig::new(id(host), PostcardCodec)
-            .plaintext(Plaintext::Send)
             .seeds((host <= listing).then_some(addr(0)))
             .saved(peers.map(|peer| Member::alive(id(peer))))
             .random_seed(random_seed << 16 | u64::from(host));
@@ -151,7 +149,7 @@ fn measure_killed_seed_that_few_members_list() {
         network.kill(&addr(0));
         network.run_for(away);
         let config = NodeConfig::new(NodeId::new(addr(0), 2), PostcardCodec);
-        let config = config.plaintext(Plaintext::Send).random_seed(random_seed);
+        let config = config.random_seed(random_seed);
         let start = network.now();
         let seed = DriverMachine::start(config, start);
         network.insert(addr(0), seed.expect("a valid configuration"));
