@@ -91,7 +91,7 @@ fn serf_handlers_produce_the_same_output() {
 }
 
 #[test]
-fn handlers_neither_wait_for_each_other_nor_outlive_the_agent() {
+fn slow_handler_delays_the_next_until_its_timeout_and_none_outlives_the_agent() {
     let directory = directory("slow-handlers");
     let (config, out) = (directory.join("agent.toml"), directory.join("out"));
     let text = r#"
@@ -115,11 +115,46 @@ run = "echo wrong >> $OUT"
     run.arg(&config).env("OUT", &out);
     run.env("FOCA_SECRET", SECRET);
     let agent = Agent::spawn(run, directory.join("members"));
-    wait_for(&out, "member-join\n");
     agent.wait_for_line("timed out after 3s: stuck");
+    wait_for(&out, "member-join\n");
     agent.signal("TERM");
     assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
     wait_for(&out, "member-join\nended\n");
+}
+
+#[test]
+fn handlers_wait_only_for_earlier_events_of_their_kind() {
+    let cluster = TestCluster::new("handler-order");
+    let out = cluster.directory.join("out");
+    let open = |name: &str| fs::write(cluster.directory.join(name), "").expect("a file");
+    let handlers = [
+        "member-join=until [ -e members ]; do sleep 0.05; done; echo join >>out",
+        "member-update=echo update >>out",
+        "user:slow=until [ -e events ]; do sleep 0.05; done; echo slow >>out",
+        "user:quick=echo quick >>out",
+        "members=: >listed",
+        "query=echo fine",
+    ];
+    let mut run = command(&["run", "127.0.0.1:0", "--name=a", "--plaintext=send"]);
+    let socket = cluster.sockets.path().join("sock");
+    run.arg("--control").arg(&socket);
+    run.args(handlers.map(|it| format!("--handler={it}")));
+    run.current_dir(&cluster.directory);
+    let agent = Agent::spawn(run, cluster.directory.join("list"));
+
+    for line in ["wait", "tags role=db", "event slow", "event quick"] {
+        assert_eq!(cli_output(&socket, line).0, 0, "{line}");
+    }
+    assert_eq!(cli(&socket, "query load").1, "a: fine\n");
+    agent.wait_until(TIMEOUT, "the events and the list arrive", || {
+        let has_events = cli(&socket, "log --type=user").1.contains("quick");
+        (has_events && cluster.directory.join("listed").exists()).then_some(())
+    });
+
+    open("events");
+    wait_for(&out, "slow\nquick\n");
+    open("members");
+    wait_for(&out, "slow\nquick\njoin\nupdate\n");
 }
 
 #[test]

@@ -24,30 +24,10 @@ fn handler_options<'a>(handlers: &[&'a str]) -> Vec<&'a str> {
 }
 
 #[test]
-fn separate_join_and_leave_handlers_cause_a_warning() {
+fn separate_join_and_leave_handlers_cause_no_warning() {
     let split = ["member-join=: add", "member-leave,member-failed=: drop"];
-    for (handlers, warnings) in [
-        (&split[..], 1),
-        (&["member-leave=:", "*=:", "member-join,member-update=:"], 1),
-        (&["member-join=:", "member-failed=:"], 0),
-        (&["member-join,member-leave=:", "member-leave=:"], 0),
-        (&["member-join=:", "*=:"], 0),
-        (&["member-leave=:", "members=:"], 0),
-    ] {
-        let (code, _, log) = check(&handler_options(handlers));
-        assert_eq!(
-            (code, log.lines().count()),
-            (Some(0), warnings),
-            "{handlers:?}: {log}"
-        );
-    }
-    let cluster = TestCluster::new("split-handlers");
-    let (agent, _) = cluster.start("lb", &handler_options(&split));
-    let log = agent.log().concat();
-    let named = format!("WARN handlers {} and {} run", split[0], split[1]);
-    assert!(log.contains(&named), "{log}");
-    let heading = log.split('"').nth(1).expect("a quoted heading");
-    assert!(include_str!("../../../../docs/SERF.md").contains(&format!("## {heading}\n")));
+    let (code, _, log) = check(&handler_options(&split));
+    assert_eq!((code, &*log), (Some(0), ""));
 }
 
 #[test]
