@@ -100,7 +100,7 @@ fn recipe_publishes_follows_sends_and_drains() {
     assert!(call(&socket, "send_event").0);
     web2.wait_until(TIMEOUT, "a server receives the event", || {
         let (_, log) = cli(&web2_socket, "log --type user");
-        log.ends_with("  deploy v2\n").then_some(())
+        log.ends_with("  purge /index.html\n").then_some(())
     });
     let (succeeded, lines) = call(&socket, &format!("query_load {QUERY_TIMEOUT_SECONDS}"));
     let results = lines
