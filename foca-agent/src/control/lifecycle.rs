@@ -19,14 +19,18 @@ pub(crate) async fn post_reload(requests: &Requests) -> Result<Response<Body>, P
             format!("the reload has not finished after {RELOAD_TIMEOUT:?}: reading a file blocks");
         return Err(unavailable("busy", message));
     };
-    if report.errors.is_empty() {
-        Ok(json(&report))
-    } else {
-        Err(Problem::new(
+    match report.failure() {
+        None => Ok(json(&report)),
+        Some(failure) if report.errors.is_empty() => Err(Problem::new(
+            StatusCode::CONFLICT,
+            "needs_restart",
+            format!("{failure}; all other changes were applied"),
+        )),
+        Some(failure) => Err(Problem::new(
             StatusCode::UNPROCESSABLE_ENTITY,
             "bad_config",
-            report.errors.join("; "),
-        ))
+            failure,
+        )),
     }
 }
 

@@ -7,4 +7,4 @@ mod container;
 mod kubernetes;
 mod sidecar;
 #[cfg(target_os = "linux")]
-mod systemd;
+pub(crate) mod systemd;

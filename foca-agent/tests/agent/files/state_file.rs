@@ -134,3 +134,24 @@ fn agent_joins_through_a_peer_that_it_only_expects() {
     let (agent, _) = cluster.start("db1", &["--state", path.to_str().expect("UTF-8")]);
     agent.wait_for_file(&[agent.addr, peer.addr]);
 }
+
+#[test]
+fn tag_from_a_command_yields_to_a_later_change_of_the_file() {
+    let cluster = TestCluster::new("yielding-tag");
+    let [state, tags] = ["state", "tags"].map(|name| cluster.directory.join(name));
+    let options = [("state", &state), ("tags", &tags)];
+    let [state_option, tags_option] = options.map(|(key, it)| format!("--{key}={}", it.display()));
+    let start = || cluster.start("db1", &[&state_option, &tags_option]);
+
+    fs::write(&tags, "rack=1\nrole=1\nzone=1").expect("a file");
+    let (mut agent, socket) = start();
+    assert_eq!(cli(&socket, "tags drain=x rack=x role=x zone=x").0, 0);
+    fs::write(&tags, "rack=1\nrole=1\nzone=2").expect("a file");
+    assert_eq!(cli(&socket, "reload").0, 0);
+    assert_eq!(cli(&socket, "tags").1, "drain=x\nrack=x\nrole=x\nzone=2\n");
+
+    agent.kill();
+    fs::write(&tags, "rack=1\nrole=2\nzone=2").expect("a file");
+    let (_agent, socket) = start();
+    assert_eq!(cli(&socket, "tags").1, "drain=x\nrack=x\nrole=2\nzone=2\n");
+}
