@@ -4,14 +4,16 @@ use std::io::{self, PipeWriter, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 
-use nix::errno::Errno;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 /// Reads the ID of a group, and kills that if its input closes before a second line.
 /// `PR_SET_PDEATHSIG` would need unsafe code and Linux, and would reach only one process.
-const SCRIPT: &str =
-    r#"trap '' HUP INT QUIT TERM USR1 USR2; read -r group && ! read -r _ && kill -KILL "-$group""#;
+///
+/// It runs in the background, so that it is no descendant of a process that becomes a subreaper
+/// afterwards. A background job's stdin is `/dev/null`, so it reads a copy.
+const SCRIPT: &str = r#"trap '' HUP INT QUIT TERM USR1 USR2; exec 3<&0
+{ read -r group && ! read -r _ && kill -KILL "-$group"; } <&3 &"#;
 
 /// Dropping this value kills the group.
 pub(crate) struct Guard {
@@ -26,9 +28,11 @@ impl Guard {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", SCRIPT]).env_clear();
         shell.stdin(stdin).stderr(Stdio::null()).process_group(0);
-        tokio::process::Command::from(shell)
-            .spawn()
-            .map_err(|error| io::Error::other(format!("cannot run /bin/sh: {error}")))?;
+        let failure = |cause: String| io::Error::other(format!("cannot run /bin/sh: {cause}"));
+        let status = shell.status().map_err(|error| failure(error.to_string()))?;
+        if !status.success() {
+            return Err(failure(status.to_string()));
+        }
         Ok(Self { input, group: None })
     }
 
@@ -37,17 +41,8 @@ impl Guard {
         writeln!(self.input, "{group}")
     }
 
-    /// Signals the group, or with `None` only checks it. Fails with `ESRCH` once it has been empty.
-    pub(crate) fn signal(&mut self, signal: Option<Signal>) -> nix::Result<()> {
-        let outcome = killpg(self.group.ok_or(Errno::ESRCH)?, signal);
-        if outcome == Err(Errno::ESRCH) {
-            self.dismiss();
-        }
-        outcome
-    }
-
-    /// Forgets the group, because its ID may soon be reused.
-    fn dismiss(&mut self) {
+    /// Forgets the group. Call this once it is empty, because its ID may soon be reused.
+    pub(crate) fn dismiss(&mut self) {
         if self.group.take().is_some() {
             let _ = writeln!(self.input);
         }
@@ -56,7 +51,9 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        let _ = self.signal(Some(Signal::SIGKILL));
+        if let Some(group) = self.group {
+            let _ = killpg(group, Signal::SIGKILL);
+        }
         self.dismiss();
     }
 }

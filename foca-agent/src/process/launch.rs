@@ -4,16 +4,14 @@ use std::env;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, ErrorKind, Read as _};
-use std::os::unix::process::ExitStatusExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 
 use crate::logging::print_error;
-use crate::process::group::Group;
-use crate::util::reserved_names::SECRET_VARIABLE;
 
 /// Starts a program with its arguments by calling `start`. As under cron, the shell runs a script
 /// that has no `#!` line.
@@ -33,13 +31,16 @@ pub(crate) fn launch<T>(
     }
 }
 
-/// Starts a program in a process group of its own, without input and without the agent's secret.
-pub(crate) fn launch_service(words: &[OsString]) -> io::Result<Group> {
-    launch(words, |mut command| {
-        // A background group that reads from a terminal would be stopped.
-        command.stdin(Stdio::null()).env_remove(SECRET_VARIABLE);
-        Group::spawn(command)
-    })
+/// Returns a command that runs this program in the role that `argument` selects.
+pub(crate) fn own_program(argument: &str) -> io::Result<Command> {
+    let mut command = if cfg!(target_os = "linux") {
+        // This is still our own version after an upgrade has replaced the file.
+        Command::new("/proc/self/exe")
+    } else {
+        Command::new(env::current_exe()?)
+    };
+    command.arg0("foca-agent").arg(argument);
+    Ok(command)
 }
 
 /// Checks that [`launch`] would find `program`, and could execute it.

@@ -139,6 +139,64 @@ fn move_without_a_lease_takes_the_usual_wait() {
 }
 
 #[test]
+fn planned_stop_waits_for_a_slow_service() {
+    assert_moves("lan", THREE, 0..500, 1, |cluster| {
+        cluster.drain = 15_000;
+        cluster.inject(0, Fault::Stop(FOREVER));
+        cluster.run(14_900);
+        assert_eq!((cluster.copies(), cluster.figures.starts), (1, 0));
+    });
+}
+
+#[test]
+fn copy_of_a_dead_wrapper_gets_two_seconds() {
+    assert_moves("lan", THREE, 4_000..12_000, 1, |cluster| {
+        cluster.drain = FOREVER;
+        cluster.run(100);
+        cluster.inject(0, Fault::Kill(1_000));
+        for (pause, copies) in [(1_900, 1), (100, 0)] {
+            cluster.run(pause);
+            assert_eq!(cluster.copies(), copies);
+        }
+    });
+}
+
+#[test]
+fn neither_a_stop_nor_the_death_of_the_wrapper_postpones_the_deadline() {
+    for fault in [Fault::Stop(FOREVER), Fault::Kill(1_000)] {
+        for delay in [3_500, 5_500] {
+            let mut cluster = Cluster::new(0, "lan", THREE);
+            cluster.drain = FOREVER;
+            cluster.inject(0, Fault::StepDown);
+            cluster.run(delay);
+            assert_eq!(cluster.copies(), 1);
+            cluster.inject(0, fault);
+            cluster.run(6_040 - delay);
+            assert_eq!(cluster.copies(), 0, "{fault:?} after {delay} ms");
+        }
+    }
+}
+
+/// The active host may be a fresh heir, and may be in a planned stop, when it is cut off.
+#[test]
+#[ignore = "long simulation, which the gate runs"]
+fn wrapper_of_a_stubborn_service_dies_in_a_partition() {
+    let schedule = |cluster: &mut Cluster| {
+        cluster.inject(0, Fault::Stop(50));
+        let delay_max = cluster.pick(&[1_800, 15_000]);
+        cluster.run_random(260..delay_max);
+        cluster.drain = FOREVER;
+        if cluster.pick(&[true, false]) {
+            cluster.inject(1, Fault::Stop(FOREVER));
+        }
+        cluster.cut(&[1, 3], FOREVER);
+        cluster.run_random(0..9_000);
+        cluster.inject(1, Fault::Kill(1_000));
+    };
+    assert_eq!(overlaps(20, FIVE, schedule), [0; 0]);
+}
+
+#[test]
 fn last_host_of_a_shutdown_gets_no_lease() {
     let mut cluster = Cluster::new(0, "lan", THREE);
     for host in [2, 0] {
