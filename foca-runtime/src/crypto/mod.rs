@@ -10,9 +10,6 @@ pub(crate) mod error;
 mod proptests;
 pub(crate) mod secret;
 
-// Only for foca-agent.
-#[doc(hidden)]
-pub use config::check_unencrypted;
 pub use foca_codec::{
     CheckedEnvelope, ClusterTag, KeyId, KeyUse, Plaintext, SealedEnvelope, SealingKey,
 };
