@@ -50,7 +50,11 @@ impl Program {
             .tags(tags);
         let driver = DriverMachine::start(config, start.now).expect("a valid configuration");
         let handle = driver.handle();
-        let election = is_candidate.then(|| handle.election(|it| it.tag("candidate") == "true").quorum(1));
+        let election = is_candidate.then(|| {
+            handle
+                .election(|it| it.tag("candidate") == "true")
+                .quorum(1)
+        });
         Self::Agent(Box::new(Agent {
             id: start.id,
             driver,
