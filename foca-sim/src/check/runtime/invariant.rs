@@ -88,15 +88,14 @@ invariants! {
     /// members' faults last.
     Core => "core";
     /// While those faults last, exactly one candidate leads without interruption, or at least one
-    /// if no quorum is set.
+    /// with a quorum of 1.
     Progress => "progress";
     /// Healthy members see each other's tag changes in time, even above the rate limit.
     Staleness => "staleness";
     /// A leader that keeps its majority quorum is not interrupted by what happens to other members,
     /// or by its own metadata changes.
     Tenure => "tenure";
-    /// An older member takes over when it becomes a candidate, and the oldest leads after a cold
-    /// start.
+    /// A returning candidate does not replace the leader, and the oldest leads after a cold start.
     Seniority => "seniority";
     /// Without network faults or pauses, a member that has returned at another address is not
     /// reported as failed.
