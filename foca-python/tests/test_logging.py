@@ -50,7 +50,8 @@ logging.getLogger().addHandler(handler)
 
 with blocking.join("127.0.0.1:0", profile="local", name="web1") as node:
     node.set_tag("name", "web2")
-    node.election(quorum=1, name="web2").every(1, lambda tick: 1 / 0, timeout=1)
+    node.set_tag("role", "worker")
+    node.election(quorum=1, role="worker").every(1, lambda tick: 1 / 0, timeout=1)
     text = ""
     while "failed for tick" not in text or "web1" not in text:
         text += lines.get(timeout=20)
