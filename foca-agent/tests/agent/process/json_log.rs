@@ -28,7 +28,7 @@ fn fatal_errors_are_json() {
             "cannot run",
         ),
         (
-            &format!("{standby} --quorum=1 --tags=missing -- true"),
+            &format!("{standby} --election=a --quorum=1 --tags=missing -- true"),
             9,
             "missing",
         ),
