@@ -134,30 +134,71 @@ impl Outage {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::check::Selection;
-    use crate::check::runtime::world::World;
-    use crate::check::runtime::{NODES_MAX, liveness, plan};
+    use foca_core::{Config, State};
+    use foca_sim_network::Link;
 
-    /// Both candidates of an election are cut off. After healing, the leader lists the other as down.
+    use super::*;
+    use crate::check::runtime::invariant::Invariant;
+    use crate::check::runtime::world::World;
+    use crate::check::runtime::{liveness, plan, run};
+    use crate::check::{Plan, Selection};
+
+    /// Cuts both candidates of an election off from a third member, and then lets gossip tell the
+    /// leader that the other is down.
+    fn mislead_leader<const IS_HEALED: bool>(run: &mut Run<'_>) {
+        run.workload.is_reliable = false;
+        run.workload.is_busy = false;
+        run.workload.changes_roles = false;
+        run.cluster.set_link(&Link::default());
+        (0..3).for_each(|host| run.cluster.start(host));
+        run.advance(Duration::from_secs(20));
+        let leader = run.cluster.leaders()[0];
+
+        let outage = Outage {
+            partitioned: vec![0, 1],
+            ..Outage::default()
+        };
+        outage.expect_tenure(run);
+        run.faults
+            .isolate(&mut run.cluster, PARTITION, outage.partitioned.clone());
+        if IS_HEALED {
+            outage.heal(run);
+        }
+
+        let follower = run.cluster.processes[&(1 - leader)].node.identity();
+        run.cluster.call(leader, |_, node| {
+            let mut member = node.member(follower.socket_addr()).unwrap();
+            member.state = State::Down;
+            node.merge([member]).unwrap();
+        });
+        // The follower refutes that before the next tick.
+        run.workload.tick(&mut run.cluster);
+        run.advance(Duration::from_secs(1));
+        assert!(run.cluster.leaders().is_empty());
+    }
+
     #[test]
     fn stale_gossip_after_a_partition_may_interrupt_a_leader() {
         let selection = Selection {
-            nodes: Some(7),
+            nodes: Some(3),
             ..Selection::default()
         };
-        let mut plan = liveness::plan(9_300_047, NODES_MAX, &selection, None);
+        let plan = liveness::plan(0, 3, &selection, Some(Config::lan()));
+        let world = |plan: &Plan| {
+            let mut world = World::draw(plan, false);
+            world.elections = vec![Electorate {
+                hosts: vec![0, 1],
+                quorum: 2,
+            }];
+            world.devices = 0;
+            world
+        };
 
-        // It takes a race, so the same faults run with slightly different latencies.
-        let is_interrupted = (0..100).any(|_| {
-            plan.link.jitter_mean += Duration::from_micros(10);
-            let outcome = liveness::check(&plan);
-            assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
-            let lines = outcome.log.iter().map(|(_, line)| line);
-            let mut healed = lines.skip_while(|line| *line != "Heal");
-            healed.any(|line| line == "election 1: 3 does not lead")
-        });
-        assert!(is_interrupted);
+        let healed = run::check(&plan, world, mislead_leader::<true>).violations;
+        assert!(healed.is_empty(), "{healed:?}");
+        let lasting = run::check(&plan, world, mislead_leader::<false>).violations;
+        let first = lasting.first().map(|violation| violation.invariant);
+        assert_eq!(first, Some(Invariant::Tenure), "{lasting:?}");
     }
 
     #[test]
