@@ -1,4 +1,4 @@
-//! How far this node has come in an election.
+//! The progress of this node in an election.
 
 /// The progress of this node since it last moved to the back of the line or was replaced.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

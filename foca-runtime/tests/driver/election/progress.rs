@@ -392,7 +392,7 @@ fn candidate_that_has_not_lost_its_lead_steps_down_without_backing_off() {
 
 /// Rule: LEAD-8
 #[test]
-fn leader_that_backs_off_still_stops_at_its_first_missed_ping() {
+fn leader_stops_in_each_short_cut_and_keeps_its_rank() {
     let mut cluster = Cluster::start(3, 0);
     let cut = |cluster: &mut Cluster| {
         cluster.net.cut(&[0], &[1, 2]);
