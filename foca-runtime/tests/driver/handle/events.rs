@@ -17,6 +17,8 @@ fn lost_events_are_reported() {
     net.run(&mut all, Duration::from_secs(5));
     assert_eq!(first.handle.members().len(), usize::from(OTHERS));
 
+    assert_eq!(first.handle.driver_stats().events_lost, 0, "no reader yet");
+
     // There is one `MemberUp` per peer and one `Joined`. The queue holds two of them.
     let lost = u64::from(OTHERS) + 1 - 2;
     let events = first.events();
