@@ -19,7 +19,11 @@ use crate::config::log10::{MILLION, log10_millionths};
 /// assert_eq!(Scaled::from(second).at(1_000), second);
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(deny_unknown_fields)
+)]
 pub struct Scaled<T> {
     /// Minimum value, at any cluster size.
     pub least: T,

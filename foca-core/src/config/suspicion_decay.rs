@@ -19,7 +19,11 @@ const CONFIRMATIONS_MAX: u8 = 62;
 /// Ignored on `Wire::Foca2`, which does not identify the accuser.
 #[doc(alias = "suspicion timeout")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(deny_unknown_fields)
+)]
 pub struct Decay {
     /// Longest suspicion timeout, as a multiple of the shortest. At least 1; 6 in the Lifeguard
     /// paper and in memberlist.

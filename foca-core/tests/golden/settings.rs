@@ -66,3 +66,64 @@ fn positional_encodings_are_frozen() {
     let decoded = bincode::serde::decode_from_slice(&bytes, standard).expect("valid settings");
     assert_eq!(decoded, (config, bytes.len()));
 }
+
+/// Returns the JSON pointers of all objects in `value`.
+fn objects(value: &Value, pointer: &str) -> Vec<String> {
+    let Some(fields) = value.as_object() else {
+        return Vec::new();
+    };
+    let mut pointers = vec![pointer.to_owned()];
+    for (name, field) in fields {
+        pointers.extend(objects(field, &format!("{pointer}/{name}")));
+    }
+    pointers
+}
+
+#[test]
+fn unknown_name_is_an_error_at_every_level() {
+    let stored: Value = serde_json::from_str(LATEST).expect("JSON");
+    for pointer in objects(&stored, "") {
+        let mut mistyped = stored.clone();
+        mistyped.pointer_mut(&pointer).expect("an object")["typo"] = 30.into();
+        let error = serde_json::from_str::<Config>(&mistyped.to_string()).expect_err(&pointer);
+        assert!(error.to_string().contains("`typo`"), "{pointer}: {error}");
+    }
+}
+
+#[test]
+fn file_with_one_setting_selects_no_preset() {
+    let error = serde_json::from_str::<Config>(r#"{"members_max": 100}"#).expect_err("incomplete");
+    assert!(error.to_string().contains("missing field"), "{error}");
+}
+
+/// TOML has no null.
+#[test]
+fn omitted_options_stay_disabled() {
+    let forever = Config::lan().with(|settings| settings.forget_after = None);
+    for config in [
+        Config::simple(),
+        Config::lan().foca2(),
+        forever.expect("valid"),
+    ] {
+        let mut stored = serde_json::to_value(&config).expect("serializable");
+        for pointer in ["/detector", ""] {
+            let fields = stored.pointer_mut(pointer).and_then(Value::as_object_mut);
+            fields
+                .expect("an object")
+                .retain(|_, value| !value.is_null());
+        }
+        assert_eq!(
+            serde_json::from_value::<Config>(stored).expect("valid"),
+            config
+        );
+    }
+}
+
+#[test]
+fn settings_that_a_release_lacked_get_their_defaults() {
+    let config: Config = serde_json::from_str(RELEASES[0]).expect("valid settings");
+    let wan = Config::wan();
+    assert_eq!(config.handover_delay, wan.handover_delay);
+    assert_eq!(config.pause_tolerance, wan.pause_tolerance);
+    assert!(config.detector.refusals && !config.extensions && !config.runtime_tolerates_pauses);
+}
