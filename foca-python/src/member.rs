@@ -25,13 +25,9 @@ pub(crate) fn raw_member(member: &MemberView<NodeId>) -> RawMember {
     )
 }
 
-/// Returns whether `member` has all of `tags`.
+/// Returns whether `member` has all of `tags`. A missing tag counts as empty.
 pub(crate) fn has(member: &MemberView<NodeId>, tags: &Meta) -> bool {
-    tags.iter().all(|(key, value)| match value.as_str() {
-        // `tag` cannot tell an empty tag from a missing one.
-        "" => member.iter_tags().any(|tag| tag == (key, "")),
-        value => member.tag(key) == value,
-    })
+    tags.iter().all(|(key, value)| member.tag(key) == value)
 }
 
 pub(crate) fn state(member: &MemberView<NodeId>) -> &'static str {

@@ -93,9 +93,20 @@ def test_ring_rejects_invalid_arguments() -> None:
 
 
 def test_invalid_weight_is_logged(caplog: pytest.LogCaptureFixture) -> None:
-    with blocking.join(ANY, tags={"weight": "0"}) as node:
+    with blocking.join(ANY, tags={"weight": "-1"}) as node:
         node.ring()
         deadline = time.monotonic() + 30
-        while "`weight` is not a positive number" not in caplog.text:
+        while "`weight` is negative or not a number" not in caplog.text:
             assert time.monotonic() < deadline
             time.sleep(0.01)
+
+
+def test_empty_filter_matches_a_missing_tag() -> None:
+    with blocking.join(ANY) as plain, blocking.join(ANY, tags={"drain": "yes"}) as drained:
+        assert len(plain.ring(drain="").owners("key", 1)) == 1
+        assert drained.ring(drain="").owners("key", 1) == []
+
+
+def test_zero_weight_owns_nothing() -> None:
+    with blocking.join(ANY, tags={"weight": "0"}) as node:
+        assert node.ring().owners("key", 1) == []

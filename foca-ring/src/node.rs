@@ -33,19 +33,19 @@ impl RingNode {
         &self.name
     }
 
-    /// Sets the failure domain, such as a rack or data centre. Nodes without a zone count as one
-    /// zone.
+    /// Sets the failure domain, such as a rack or data centre. A node without a zone shares
+    /// none with any other node.
     #[must_use]
     pub fn zone(mut self, zone: impl Into<String>) -> Self {
         self.zone = zone.into();
         self
     }
 
-    /// Sets the node's share of the keys, relative to other weights. A weight that is not finite
-    /// and positive counts as 1.
+    /// Sets the node's share of the keys, relative to other weights. A node of weight zero owns
+    /// nothing. A weight that is negative or not finite counts as 1.
     #[must_use]
     pub fn weight(mut self, weight: f64) -> Self {
-        let is_valid = weight.is_finite() && weight > 0.0;
+        let is_valid = weight.is_finite() && weight >= 0.0;
         self.weight = if is_valid { weight } else { 1.0 };
         self
     }

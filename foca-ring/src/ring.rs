@@ -160,16 +160,16 @@ impl<T> Ring<T> {
     fn assigned(&self, key: u64, count: usize) -> Vec<&Member<T>> {
         let mut owners: Vec<&Member<T>> = Vec::new();
         while owners.len() < count {
-            let is_free = |zone: &str| owners.iter().all(|owner| owner.node.zone != zone);
-            let has_free_zone = self.chunks.iter().any(|chunk| chunk.zones().any(is_free));
-            let next = self.cheapest(key, |member| {
-                if has_free_zone {
-                    is_free(&member.node.zone)
-                } else {
-                    owners.iter().all(|owner| !ptr::eq(*owner, member))
-                }
-            });
-            match next {
+            let is_free =
+                |zone: &str| zone.is_empty() || owners.iter().all(|owner| owner.node.zone != zone);
+            let is_new = |member: &Member<T>| owners.iter().all(|owner| !ptr::eq(*owner, member));
+
+            // Checking the zones first usually saves a scan that would find nothing.
+            let mut next = None;
+            if self.chunks.iter().any(|chunk| chunk.zones().any(is_free)) {
+                next = self.cheapest(key, |member| is_free(&member.node.zone) && is_new(member));
+            }
+            match next.or_else(|| self.cheapest(key, is_new)) {
                 Some(next) => owners.push(next),
                 None => break,
             }
@@ -185,7 +185,7 @@ impl<T> Ring<T> {
                 let drawn = draw(hash, key);
                 let is_less = |cost: f64| least.is_none_or(|(least, _)| cost < least);
                 // The draw is a lower bound on the cost, so most nodes need no logarithm.
-                if is_less(drawn / weight) && is_eligible(member) {
+                if is_less(drawn / weight) && weight > 0.0 && is_eligible(member) {
                     let cost = cost(drawn) / weight;
                     if is_less(cost) {
                         least = Some((cost, member));

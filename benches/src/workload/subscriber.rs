@@ -40,6 +40,7 @@ impl WatchedNode {
         let members: Vec<Id> = others(members);
         let socket = Socket::default();
         let config = NodeConfig::new(Id::new(0), PostcardCodec)
+            .receive_meta(false)
             .saved(members.iter().map(|id| Member::alive(*id)));
         let (handle, driver) = start(config, socket.clone()).expect("a valid configuration");
         let mut subscriber = is_watched.then(|| handle.watch());

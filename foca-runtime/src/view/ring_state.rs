@@ -63,7 +63,7 @@ impl<I: Identity> RingState<I> {
         }
     }
 
-    pub(crate) fn members(&self) -> impl Iterator<Item = &MemberView<I>> + Clone {
+    pub(crate) fn members(&self) -> impl Iterator<Item = &MemberView<I>> {
         self.members.values().map(|entry| &**entry)
     }
 

@@ -56,6 +56,7 @@ impl Recipe {
     /// Panics if the identity does not fit in a datagram, which config validation rules out.
     fn make(&self, id: Id, seed: u64, now: Instant, knows: &[Id]) -> Level<Id, PostcardCodec> {
         let config = NodeConfig::new(id, PostcardCodec)
+            .receive_meta(false)
             .config(self.config.clone())
             .random_seed(seed)
             .saved(knows.iter().map(|id| Member::alive(*id)));

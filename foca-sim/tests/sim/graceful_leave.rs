@@ -58,6 +58,7 @@ impl Cluster {
     fn start(&mut self, n: u16, configure: impl FnOnce(NodeConfig) -> NodeConfig) {
         let config = NodeConfig::new(id(n), PostcardCodec)
             .config(Config::lan())
+            .receive_meta(false)
             .random_seed(self.seed << 16 | u64::from(n));
         let driver = DriverMachine::start(configure(config), self.network.now());
         self.network.insert(addr(n), driver.expect("valid config"));

@@ -26,6 +26,7 @@ pub(crate) const fn seconds(seconds: u64) -> Duration {
 pub(crate) fn config(number: u8) -> NodeConfig {
     NodeConfig::new(id(number), PostcardCodec)
         .config(Config::simple())
+        .receive_meta(false)
         .random_seed(u64::from(number) + 1)
         .seeds([addr(0)])
 }
