@@ -71,7 +71,7 @@ try:
 except TimeoutError as error:
     print(error)
 subprocess.run("ip addr flush dev eth1".split(), check=True)
-with join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0) as node:
+with join("0.0.0.0", seeds=["cache.invalid"], join_timeout=0, may_start_alone=True) as node:
     print("ready as", node.ready(60)[0].addr, flush=True)
     # An exit would not wait for the thread that logs.
     signal.pause()

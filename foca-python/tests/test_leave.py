@@ -46,7 +46,9 @@ def test_unreachable_seeds_outlast_the_join_timeout() -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as silent:
         silent.bind((OWN_HOST, 0))
         seed = f"{OWN_HOST}:{silent.getsockname()[1]}"
-        node = blocking.join(ANY, seeds=[seed], profile="local", join_timeout=0.1)
+        node = blocking.join(
+            ANY, seeds=[seed], profile="local", join_timeout=0.1, may_start_alone=True
+        )
         node.ready(timeout=20)
         assert node.unreachable_seeds == [seed]
     with node, blocking.join(seed, seeds=[node.addr], profile="local"):

@@ -45,9 +45,27 @@ def test_ready_timeout_gives_the_reason() -> None:
         expected = f"after 0.1 s: no answer yet from {seed}"
         with join(seed) as node, pytest.raises(TimeoutError, match=expected):
             node.ready(timeout=0.1)
-        with join(seed, join_timeout=0.5) as node:
+        with join(seed, join_timeout=0.5, may_start_alone=True) as node:
             # After the join timeout it assumes that it is the first member.
             assert len(node.ready(timeout=20)) == 1
+
+
+def test_member_that_is_no_seed_is_not_ready_alone() -> None:
+    async def main(seed: str) -> None:
+        async with foca_cluster.join(ANY, seeds=[seed], join_timeout=0.1) as node:
+            with pytest.raises(ConnectionError, match="may_start_alone"):
+                await node.ready(timeout=20)
+
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 0))
+        seed = "{}:{}".format(*silent.getsockname())
+        asyncio.run(main(seed))
+        with join(seed, join_timeout=0.1) as node:
+            with pytest.raises(ConnectionError, match=f"no answer from {seed}"):
+                node.ready(timeout=20)
+            with join(node.addr):
+                node.wait_for_members(2, timeout=20)
+                assert len(node.ready(timeout=20)) == 2
 
 
 def test_ready_raises_after_leaving() -> None:

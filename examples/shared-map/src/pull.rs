@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
 
+use foca_runtime::error::ReadyError;
 use foca_runtime::{Handle, NodeId, QueryError, SeedStatus};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::watch;
@@ -46,11 +47,11 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
     };
 
     let deadline = clock.now() + ALL_PEERS_TIMEOUT;
-    let mut ready = pin!(node.ready());
+    let mut ready = pin!(wait_until_ready(node, status));
     let mut is_ready = tokio::select! {
         biased;
         result = &mut ready => match result {
-            Ok(_) => true,
+            Ok(()) => true,
             Err(_) => return,
         },
         () = clock.sleep(ALL_PEERS_TIMEOUT) => false,
@@ -89,7 +90,7 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
         tokio::select! {
             biased;
             result = &mut ready, if !is_ready => match result {
-                Ok(_) => is_ready = true,
+                Ok(()) => is_ready = true,
                 Err(_) => return,
             },
             () = &mut period => {
@@ -101,6 +102,18 @@ pub(crate) async fn keep_pulling(protocol: &Protocol, status: &watch::Sender<Sta
             update = updates.next() => if update.is_none() {
                 return;
             }
+        }
+    }
+}
+
+/// Waits until the node is ready, and reports meanwhile if it is isolated.
+async fn wait_until_ready(node: &Handle, status: &watch::Sender<Status>) -> Result<(), ReadyError> {
+    loop {
+        match node.ready().await {
+            Err(ReadyError::Isolated { .. }) => {
+                status.send_modify(|status| _ = status.get_or_insert(Err(Error::Isolated)));
+            }
+            result => return result.map(drop),
         }
     }
 }

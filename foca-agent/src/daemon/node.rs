@@ -65,7 +65,8 @@ pub(crate) fn started(configure: impl FnOnce(NodeConfig) -> NodeConfig) -> Handl
 
     let (socket, addr) = bind_to(([127, 0, 0, 1], 0).into(), Transports::Udp).expect("a free port");
     let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
-        .config(foca_runtime_tokio::Config::local());
+        .config(foca_runtime_tokio::Config::local())
+        .may_start_alone(true);
     Member::start(configure(config), socket)
         .expect("valid")
         .handle

@@ -23,14 +23,25 @@ fn socket() -> UdpSocket {
 }
 
 fn member(runtime: &Runtime, socket: UdpSocket, seed: Option<SocketAddr>) -> Handle {
+    member_with(runtime, socket, |config| {
+        config.seeds(seed).may_start_alone(true)
+    })
+}
+
+fn member_with(
+    runtime: &Runtime,
+    socket: UdpSocket,
+    configure: impl FnOnce(NodeConfig) -> NodeConfig,
+) -> Handle {
     let _guard = runtime.enter();
     let id = NodeId::starting_now(socket.local_addr().expect("local address"));
     let config = NodeConfig::new(id, PostcardCodec)
         .config(Config::local())
-        .join_timeout(Duration::from_millis(100))
-        .seeds(seed);
+        .join_timeout(Duration::from_millis(100));
     let io = TokioIo::new(socket).expect("a runtime");
-    spawn(io, config).expect("a valid configuration").0
+    spawn(io, configure(config))
+        .expect("a valid configuration")
+        .0
 }
 
 struct Server {
@@ -135,4 +146,22 @@ fn strict_readiness_waits_for_a_seed() {
     server.wait_for_status("/readyz?strict", 200);
     // A member without seeds has nothing to wait for.
     Server::new(&seed).wait_for_status("/readyz?strict", 200);
+}
+
+#[test]
+fn member_that_is_no_seed_is_not_ready_alone() {
+    let runtime = runtime();
+    let seed_socket = socket();
+    let seed_addr = seed_socket.local_addr().expect("local address");
+    let server = Server::new(&member_with(&runtime, socket(), |config| {
+        config.seeds([seed_addr])
+    }));
+    wait_for("the join timeout", || {
+        let response = server.get("/readyz");
+        assert_eq!(response.status, 503);
+        response.body.contains("`may_start_alone`").then_some(())
+    });
+
+    let _seed = member(&runtime, seed_socket, None);
+    server.wait_for_status("/readyz", 200);
 }

@@ -32,6 +32,7 @@ class Options(TypedDict):
     meta: dict[str, str] | None
     receive_meta: bool
     join_timeout: float
+    may_start_alone: bool
     retain_departed: float
     random_seed: int
 

@@ -38,6 +38,11 @@ pub enum Readiness {
     Defunct,
     /// The driver has stopped, or is about to.
     Stopped,
+    /// No seed has responded within the join timeout, and this node is not one of them.
+    Isolated {
+        /// The configured seeds.
+        seeds: Vec<String>,
+    },
 }
 
 impl Readiness {
@@ -67,6 +72,13 @@ impl fmt::Display for Readiness {
             Self::Left => f.write_str("this member has left the cluster"),
             Self::Defunct => f.write_str("this member was permanently declared down"),
             Self::Stopped => f.write_str("this member has ended"),
+            Self::Isolated { seeds } => write!(
+                f,
+                "no answer from {} within the join timeout: no member runs there, a firewall drops \
+                 the traffic, or the secret, cluster name or transport differs. If this member \
+                 should serve alone, set `may_start_alone`",
+                list_seeds(seeds)
+            ),
         }
     }
 }

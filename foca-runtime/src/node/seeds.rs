@@ -62,6 +62,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         name: &str,
         found: io::Result<Vec<SocketAddr>>,
     ) -> usize {
+        self.joining.progress.on_lookup(now);
         self.joining
             .announcer
             .handle_lookup(now, &mut self.foca, name, found)

@@ -22,6 +22,8 @@ use crate::{Addressable, GoneReason, MemberView, View};
 pub(crate) struct Latest<I: Addressable> {
     pub(crate) view: View<I>,
     pub(crate) is_ready: bool,
+    /// When the join timeout most recently expired, while the node is isolated.
+    pub(crate) isolated_at: Option<Instant>,
     pub(crate) is_last: bool,
 }
 
@@ -67,7 +69,8 @@ pub(crate) struct Publisher<I: Addressable> {
     published_bytes: u32,
     /// Whether the view may need publishing. Most rounds of the I/O loop change nothing.
     is_dirty: bool,
-    was_ready: bool,
+    /// [`Latest::is_ready`] and [`Latest::isolated_at`], as most recently published.
+    progress: (bool, Option<Instant>),
     latest: Arc<Watched<Latest<I>>>,
 }
 
@@ -86,6 +89,7 @@ impl<I: Addressable> Publisher<I> {
         let latest = Latest {
             view: View::new(),
             is_ready: false,
+            isolated_at: None,
             is_last: false,
         };
         let mut publisher = Self {
@@ -99,7 +103,7 @@ impl<I: Addressable> Publisher<I> {
             published: None,
             published_bytes: 0,
             is_dirty: true,
-            was_ready: false,
+            progress: (false, None),
             latest: Watched::new(latest),
         };
         publisher.update_all(node);
@@ -350,7 +354,9 @@ impl<I: Addressable> Publisher<I> {
     ) -> Wakers {
         let now = node.now();
         let is_ready = node.is_ready();
-        self.is_dirty |= is_ready != std::mem::replace(&mut self.was_ready, is_ready);
+        let isolated_at = node.join_progress().isolated_at();
+        let progress = (is_ready, isolated_at);
+        self.is_dirty |= progress != std::mem::replace(&mut self.progress, progress);
         let is_due = is_last || must_wake || self.poll_timeout().is_some_and(|due| due <= now);
         if !std::mem::take(&mut self.is_dirty) && !is_due {
             return Wakers::default();
@@ -365,7 +371,8 @@ impl<I: Addressable> Publisher<I> {
         self.view.gone = self.departed.members();
         let is_published = |latest: &mut Latest<I>| {
             latest.view.is_same(&self.view)
-                && (latest.is_ready, latest.is_last) == (is_ready, is_last)
+                && (latest.is_ready, latest.isolated_at) == progress
+                && latest.is_last == is_last
         };
         if self.latest.with(is_published) && !must_wake {
             return Wakers::default();
@@ -373,6 +380,7 @@ impl<I: Addressable> Publisher<I> {
         let next = Latest {
             view: self.view.clone(),
             is_ready,
+            isolated_at,
             is_last,
         };
         self.latest.change_deferred(|latest| *latest = next)

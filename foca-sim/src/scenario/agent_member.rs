@@ -70,6 +70,7 @@ impl AgentRecipe {
             .name(format!("web{}", number(&id.addr).unwrap_or_default()))
             .tags(tags(self.tag_bytes))
             .meta(&())
+            .may_start_alone(true)
             .random_seed(seed)
     }
 

@@ -2,6 +2,7 @@
 
 mod added_seeds;
 mod conflict;
+mod isolated;
 mod late_seeds;
 mod many_seeds;
 mod messages;

@@ -66,7 +66,7 @@ fn time_until_ready(
     let mut member = net.member_with(1, |config| {
         let config = config.config(Config::lan()).join_timeout(timeout);
         if has_seed {
-            config.seeds([Net::addr(0)])
+            config.seeds([Net::addr(0)]).may_start_alone(true)
         } else {
             config.saved([Record::alive(NodeId::new(Net::addr(0), 1))])
         }

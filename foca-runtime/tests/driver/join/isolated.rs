@@ -1,0 +1,126 @@
+//! Members whose seeds do not respond.
+
+use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+use foca_runtime::error::ReadyError;
+use foca_runtime::{Config, Readiness, SeedStatus, View};
+
+use crate::support::sim::{Member, Net};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn ready(net: &Net, members: &mut [&mut Member]) -> (Duration, Result<View, ReadyError>) {
+    let (start, handle) = (net.now(), members[0].handle.clone());
+    let result = net.wait(members, 90 * SECOND, handle.ready());
+    (net.now().duration_since(start), result)
+}
+
+fn member(net: &Net, n: u16, seeds: &[u16]) -> Member {
+    net.member_with(n, |config| {
+        let seeds = seeds.iter().copied().map(Net::addr);
+        config
+            .config(Config::lan())
+            .seeds(seeds)
+            .name(format!("host{n}"))
+    })
+}
+
+#[test]
+fn member_that_is_no_seed_is_ready_only_with_the_cluster() {
+    let net = Net::new();
+    let mut late = member(&net, 1, &[0]);
+    let seeds = vec![Net::addr(0).to_string()];
+    for _ in 0..3 {
+        let (took, result) = ready(&net, &mut [&mut late]);
+        let error = result.expect_err("no seed runs");
+        assert!(error.to_string().contains("`may_start_alone`"), "{error}");
+        assert_eq!(
+            (took, error),
+            (
+                10 * SECOND,
+                ReadyError::Isolated {
+                    seeds: seeds.clone()
+                }
+            )
+        );
+    }
+    assert_eq!(late.handle.readiness(), Readiness::Isolated { seeds });
+
+    let mut seed = member(&net, 0, &[0]);
+    let view = ready(&net, &mut [&mut late, &mut seed])
+        .1
+        .expect("the seed runs");
+    assert!(
+        view.iter()
+            .map(|member| member.name())
+            .eq(["host0", "host1"])
+    );
+}
+
+#[test]
+fn seed_or_member_that_opts_out_is_ready_alone() {
+    let net = Net::new();
+    let seed = member(&net, 1, &[0, 1]);
+    let allowed = net.member_with(2, |config| {
+        config.seeds([Net::addr(0)]).may_start_alone(true)
+    });
+    for mut member in [seed, allowed] {
+        assert_eq!(
+            ready(&net, &mut [&mut member]).1.map(|view| view.len()),
+            Ok(1)
+        );
+    }
+}
+
+#[test]
+fn seed_name_makes_a_first_member_only_if_it_lists_that_member_or_none() {
+    let cases = [
+        (Ok(vec![]), true),
+        (Err(ErrorKind::NotFound), true),
+        (Ok(vec![Net::addr(0), Net::addr(1)]), true),
+        (Ok(vec![Net::addr(0)]), false),
+        (Err(ErrorKind::TimedOut), false),
+    ];
+    for (found, is_first) in cases {
+        let net = Net::new();
+        let result = found.clone();
+        let resolve = move |_: &str| result.clone().map_err(io::Error::from);
+        let mut member =
+            net.member_with(1, |config| config.seed_names(["seeds:1"]).resolver(resolve));
+
+        // Lookups run on a thread, which virtual time does not wait for.
+        let start = std::time::Instant::now();
+        loop {
+            net.run(&mut [&mut member], 11 * SECOND);
+            let is_resolved =
+                found.is_err() || member.handle.seeds()[0].1 != SeedStatus::Unresolved;
+            if member.handle.readiness().is_ready() || !is_first && is_resolved {
+                break;
+            }
+            assert!(start.elapsed() < 60 * SECOND, "{found:?}");
+        }
+        assert_eq!(member.handle.readiness().is_ready(), is_first, "{found:?}");
+    }
+}
+
+#[test]
+fn isolation_does_not_delay_an_election() {
+    let leads_after = |may_start_alone| {
+        let net = Net::new();
+        let start = net.now();
+        let mut member = net.member_with(1, |config| {
+            config
+                .seeds([Net::addr(0)])
+                .name("a")
+                .may_start_alone(may_start_alone)
+        });
+        let election = member.handle.election(|_| true).quorum(1);
+        net.run_until(&mut [&mut member], 60 * SECOND, |_| {
+            election.leadership().is_some()
+        });
+        net.now().duration_since(start)
+    };
+    assert_eq!(leads_after(false), leads_after(true));
+    assert!(leads_after(false) < 15 * SECOND);
+}
