@@ -63,9 +63,11 @@ def test_member_that_is_no_seed_is_not_ready_alone() -> None:
         with join(seed, join_timeout=0.1) as node:
             with pytest.raises(ConnectionError, match=f"no answer from {seed}"):
                 node.ready(timeout=20)
+            assert node.ring().owners("key", 1) == []
             with join(node.addr):
                 node.wait_for_members(2, timeout=20)
                 assert len(node.ready(timeout=20)) == 2
+                assert len(node.ring().owners("key", 2)) == 2
 
 
 def test_ready_raises_after_leaving() -> None:

@@ -37,6 +37,7 @@ pub fn keep_ring(members: usize, addr: SocketAddr) -> io::Result<()> {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
 
+        node.ready().await?;
         let mut updates = node.watch();
         let mut current = cached_ring(&node.view());
         let plain = time_requests(&node, |view| view.ring(is_cache)).await;

@@ -369,6 +369,7 @@ impl<I: Addressable> Publisher<I> {
         self.list_missing(node);
         self.departed.handle_timeout(now);
         self.view.gone = self.departed.members();
+        self.view.is_joining = !node.join_progress().has_been_ready();
         let is_published = |latest: &mut Latest<I>| {
             latest.view.is_same(&self.view)
                 && (latest.is_ready, latest.isolated_at) == progress

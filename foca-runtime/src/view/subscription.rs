@@ -21,8 +21,8 @@ pub struct Update<I: Addressable = NodeId> {
     /// The changes since the previous update. In the first update every member is `Up`.
     ///
     /// The list can be empty. That happens when a member joined and departed between two updates,
-    /// so that only [`View::gone`] changed, and when a pending member turned out to have no
-    /// metadata.
+    /// so that only [`View::gone`] changed, when a pending member turned out to have no metadata,
+    /// and when the node first became ready, which gives its rings their owners.
     pub changes: Vec<Change<I>>,
     earlier: View<I>,
 }
@@ -133,6 +133,7 @@ impl<I: Addressable> Updates<I> {
         let changes = view.changes_since(&earlier);
         let has_update = is_first
             || !changes.is_empty()
+            || view.is_joining != earlier.is_joining
             || !view.has_same_gone(&earlier)
             || !view.roster_pairs(&earlier).is_empty();
         has_update.then_some(Update {

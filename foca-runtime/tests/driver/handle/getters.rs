@@ -47,7 +47,8 @@ fn getters_do_not_change_traffic() {
     let inspected = traffic(30 * SECOND, |member| {
         let handle = &member.handle;
         let ring = handle.view().ring(|_| true);
-        assert!(!ring.owners("user:42", 2).is_empty());
+        let has_owners = !ring.owners("user:42", 2).is_empty();
+        assert_eq!(has_owners, handle.readiness().is_ready());
         drop((
             handle.election(|_| true).quorum(1).leader(),
             handle.readiness(),

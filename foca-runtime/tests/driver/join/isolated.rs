@@ -124,3 +124,40 @@ fn isolation_does_not_delay_an_election() {
     assert_eq!(leads_after(false), leads_after(true));
     assert!(leads_after(false) < 15 * SECOND);
 }
+
+/// Returns the number of owners of a key, which both kinds of ring must agree on.
+fn owners(view: &View) -> usize {
+    let ring = view.ring(|_| true);
+    assert_eq!(ring, view.cached_ring("all", |_| true));
+    ring.owners("key", 3).len()
+}
+
+#[test]
+fn ring_has_owners_from_readiness_until_after_the_leave() {
+    let net = Net::new();
+    let mut late = member(&net, 1, &[0]);
+    assert_eq!(owners(&late.handle.view()), 0);
+    net.run(&mut [&mut late], 30 * SECOND);
+    assert_eq!(owners(&late.handle.view()), 0);
+
+    let mut seed = member(&net, 0, &[0]);
+    assert_eq!(owners(&seed.handle.view()), 1);
+    let view = ready(&net, &mut [&mut late, &mut seed]).1;
+    assert_eq!(owners(&view.expect("the seed runs")), 2);
+
+    // A member that leaves hands its values to the remaining owners.
+    late.handle.leave();
+    net.run(&mut [&mut late, &mut seed], 5 * SECOND);
+    assert_eq!(late.handle.readiness(), Readiness::Left);
+    assert_eq!(owners(&late.handle.view()), 1);
+}
+
+#[test]
+fn subscriber_learns_when_the_ring_gets_its_owners() {
+    let net = Net::new();
+    let mut seed = member(&net, 1, &[0, 1]);
+    let mut updates = seed.handle.watch();
+    assert_eq!(owners(&updates.try_next().expect("the first").view), 0);
+    let update = net.wait(&mut [&mut seed], 11 * SECOND, updates.next());
+    assert_eq!(owners(&update.expect("it runs").view), 1);
+}
