@@ -80,7 +80,8 @@ impl Cluster {
         let network = Network::default();
         let config = NodeConfig::new(NodeId::new(addr(1), 1), PostcardCodec)
             .name("observer")
-            .retain_departed(retention);
+            .retain_failed(retention)
+            .retain_left(retention);
         let transport = network.bind(addr(1)).expect("a free address");
         let (observer, _) = spawn_transport(transport, config).expect("valid");
         let (history, recorder) = Recorder::new(&observer);
@@ -121,7 +122,7 @@ impl Cluster {
 
     fn list(&self, filter: &str) -> Vec<Value> {
         let params = params(&format!("state=alive,suspect&{filter}"));
-        let response = members(&self.observer.view(), params).expect(filter);
+        let response = members(&self.observer.view().with_departed(), params).expect(filter);
         let list: Value = serde_json::from_str(&read(&mut response.into_body())).expect("JSON");
         let mut list = list["members"].as_array().expect("a list").clone();
         // It changes if a suspicion is refuted between two runs of the recorder.

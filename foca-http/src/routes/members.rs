@@ -48,7 +48,12 @@ pub fn member_list<I>(view: &View<I>, filters: Vec<Filter>) -> Body
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
-    list(view, STATES.map(|(_, state)| state).to_vec(), filters, None)
+    list(
+        &view.with_departed(),
+        STATES.map(|(_, state)| state).to_vec(),
+        filters,
+        None,
+    )
 }
 
 fn list<I>(

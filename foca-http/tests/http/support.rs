@@ -151,8 +151,7 @@ fn member(
     let config = NodeConfig::new(me, PostcardCodec)
         .config(Config::local())
         .seeds(seed)
-        .tags(tags.iter().copied())
-        .retain_departed(Duration::from_secs(60));
+        .tags(tags.iter().copied());
     spawn(io, config).expect("valid").0
 }
 

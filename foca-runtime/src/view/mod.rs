@@ -1,6 +1,7 @@
 //! Immutable snapshots of the membership, and subscriptions to their changes.
 
 pub(crate) mod departed;
+pub(crate) mod departure_log;
 pub(crate) mod expected;
 pub(crate) mod json;
 pub(crate) mod member;

@@ -209,7 +209,12 @@ impl<I: Addressable> Publisher<I> {
     /// The store may lack it: a later generation's value can displace it before that generation is
     /// active, and a false failure can drop it.
     fn last_known_value(&self, id: &I, active: Option<&MemberView<I>>) -> Option<Arc<[u8]>> {
-        let known = active.or_else(|| self.departed.get(id))?;
+        let retained = || {
+            self.departed
+                .get(id)
+                .filter(|member| self.departed.is_retained(member))
+        };
+        let known = active.or_else(retained)?;
         Some(Arc::clone(known.metadata()?.bytes()))
     }
 
@@ -368,10 +373,13 @@ impl<I: Addressable> Publisher<I> {
         }
         self.list_missing(node);
         self.departed.handle_timeout(now);
-        self.view.gone = self.departed.members();
+        self.view.listed = self.departed.members();
+        self.view.retained = self.departed.retained();
+        self.view.gone = self.departed.retained();
         self.view.is_joining = !node.join_progress().has_been_ready();
         let is_published = |latest: &mut Latest<I>| {
             latest.view.is_same(&self.view)
+                && treap::is_same(&latest.view.listed, &self.view.listed)
                 && (latest.is_ready, latest.isolated_at) == progress
                 && latest.is_last == is_last
         };

@@ -463,8 +463,8 @@ mod tests {
                 match operation {
                     0 => view.remove(&addr(port)),
                     1 => view.insert(member.pending(None)),
-                    2 => drop(treap::insert(&mut view.gone, treap::entry(departed))),
-                    3 => view.gone = None,
+                    2 => drop(treap::insert(&mut view.retained, treap::entry(departed))),
+                    3 => view.retained = None,
                     _ => view.insert(member),
                 }
                 versions.push(view.clone());

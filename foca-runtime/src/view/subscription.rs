@@ -69,11 +69,26 @@ pub struct Updates<I: Addressable = NodeId> {
     /// The most recently returned view. `None` before the first update, which is delivered even if
     /// the view is empty.
     seen: Option<View<I>>,
+    /// Turns a published view into the one that this subscription reports.
+    select: fn(&View<I>) -> View<I>,
 }
 
 impl<I: Addressable> Updates<I> {
     pub(crate) fn new(latest: Watch<Latest<I>>) -> Self {
-        Self { latest, seen: None }
+        Self {
+            latest,
+            seen: None,
+            select: View::clone,
+        }
+    }
+
+    /// Makes this subscription report each view [with its departed members](View::with_departed).
+    #[must_use]
+    pub fn with_departed(self) -> Self {
+        Self {
+            select: View::with_departed,
+            ..self
+        }
     }
 
     /// Waits for the next update. The first is available immediately. Returns `None` once the
@@ -90,7 +105,7 @@ impl<I: Addressable> Updates<I> {
     /// Returns an update without waiting, if anything has changed.
     #[must_use]
     pub fn try_next(&mut self) -> Option<Update<I>> {
-        let view = self.latest.with(|latest| latest.view.clone());
+        let view = self.latest.with(|latest| (self.select)(&latest.view));
         self.see(view)
     }
 
@@ -115,9 +130,9 @@ impl<I: Addressable> Updates<I> {
 
     fn poll_view(&self, cx: &mut Context<'_>) -> Poll<Option<View<I>>> {
         self.latest.poll(cx, |latest| {
-            let seen = self.seen.as_ref();
-            if !seen.is_some_and(|seen| latest.view.is_same(seen)) {
-                return Poll::Ready(Some(latest.view.clone()));
+            let view = (self.select)(&latest.view);
+            if !self.seen.as_ref().is_some_and(|seen| view.is_same(seen)) {
+                return Poll::Ready(Some(view));
             }
             if latest.is_last {
                 return Poll::Ready(None);

@@ -85,9 +85,15 @@ impl Schedule {
         if !process.name.is_empty() {
             config = config.name(&process.name);
         }
-        if process.retains_departed {
-            config = config.retain_departed(RETENTION);
-        }
+        let retention = if process.retains_departed {
+            RETENTION
+        } else {
+            Duration::ZERO
+        };
+        config = config
+            .retain_departed(retention)
+            .retain_failed(retention)
+            .retain_left(retention);
         DriverMachine::start(config, now).expect("a valid configuration")
     }
 

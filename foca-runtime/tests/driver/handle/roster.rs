@@ -392,6 +392,7 @@ fn retention_differs_for_members_that_failed_and_left() {
     let states = || {
         handle
             .view()
+            .with_departed()
             .gone()
             .map(|member| member.state)
             .collect::<Vec<_>>()
@@ -407,6 +408,7 @@ fn retention_differs_for_members_that_failed_and_left() {
     assert_eq!(states().last(), Some(&State::Left));
     net.run(&mut [&mut first], 60 * SECOND);
     assert_eq!(states(), [State::Down]);
+    assert_eq!(handle.view().gone().count(), 0, "it is only listed");
 }
 
 #[test]
