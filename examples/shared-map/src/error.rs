@@ -19,6 +19,9 @@ pub enum Error {
     /// This member is the first, or is cut off from the others.
     #[error("no peer with the map could be reached, so entries may be missing")]
     Isolated,
+    /// See [`Map::flush`](crate::Map::flush).
+    #[error("no peer has taken this member's latest writes")]
+    Undelivered,
     /// The node has stopped, or the map's task was dropped.
     #[error("the map has stopped")]
     Stopped,

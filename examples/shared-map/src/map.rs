@@ -145,10 +145,33 @@ impl Map {
 
     /// Waits until every peer has the local writes, or has failed to take them. Call this with a
     /// timeout, after the last write and before leaving.
-    pub async fn flush(&self) {
+    ///
+    /// Fails with [`Error::Undelivered`] if no peer has taken one of them, also if there is no peer.
+    pub async fn flush(&self) -> Result<(), Error> {
+        let Protocol {
+            replica, outbox, ..
+        } = &*self.protocol;
+        let deliver = async {
+            outbox.flush().await;
+
+            // A peer may have appeared since, or have taken a write whose response was lost.
+            let undelivered = replica.store().undelivered.clone();
+            for peer in self.protocol.peers().into_keys() {
+                for id in &undelivered {
+                    outbox.add(peer, *id, *id);
+                }
+            }
+            outbox.flush().await;
+        };
         tokio::select! {
-            () = self.protocol.outbox.flush() => {}
+            () = deliver => {}
             () = self.inbox.closed() => {}
+        }
+
+        if replica.store().undelivered.is_empty() {
+            Ok(())
+        } else {
+            Err(Error::Undelivered)
         }
     }
 

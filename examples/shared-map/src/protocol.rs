@@ -105,6 +105,10 @@ impl Protocol {
         }
         let records = batch.values().map(Arc::as_ref).collect();
         let Merged = self.request(peer, Request::Merge(records)).await?;
+        let mut store = self.replica.store();
+        for id in batch.keys() {
+            store.undelivered.remove(id);
+        }
         Ok(())
     }
 

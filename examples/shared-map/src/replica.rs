@@ -22,19 +22,20 @@ const LOGGED_KEY_CHARS_MAX: usize = 64;
 /// The settings of a [`Map`](crate::Map). All members need the same.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How long each write lasts, including a removal. Defaults to 30 days.
+    /// How long each write lasts, including a removal. Defaults to forever.
     pub retention: Duration,
     /// The interval between comparisons with a random peer. Defaults to 5 s.
     pub period: Duration,
-    /// The memory beyond which local writes fail. Defaults to 64 MiB. Peers' writes are accepted up
-    /// to twice as much, so that members that fill the map at the same time still converge.
+    /// The memory of the values beyond which local writes fail. Defaults to 64 MiB. Peers' writes
+    /// are accepted up to twice as much, so that members that fill the map at the same time still
+    /// converge. The latest removals take up to this much in addition.
     pub bytes_max: usize,
 }
 
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            retention: Duration::from_secs(30 * 86_400),
+            retention: Duration::MAX,
             period: Duration::from_secs(5),
             bytes_max: 64 << 20,
         }
@@ -56,10 +57,10 @@ impl Replica {
     pub(crate) fn new(name: String, settings: Settings, clock: Arc<dyn Clock>) -> Self {
         Self {
             name,
+            store: Mutex::new(Store::new(settings.bytes_max)),
             settings,
             clock,
             read_at: Mutex::new(None),
-            store: Mutex::new(Store::new()),
             warnings: Warnings::default(),
         }
     }
@@ -133,6 +134,11 @@ impl Replica {
             return Err(Error::TooLong);
         }
         let merged = store.merge(record, self.settings.bytes_max);
+        if let Ok(Some(id)) = merged
+            && store.records.contains_key(&id)
+        {
+            store.undelivered.insert(id);
+        }
         drop(store);
 
         if merged.is_err() {
@@ -181,12 +187,12 @@ impl Replica {
         result
     }
 
-    /// Describes what fills the map, which can be full without a single value.
+    /// Describes what fills the map.
     fn usage(&self) -> String {
         let store = self.store();
-        let (memory, removals) = (store.memory, store.removals);
-        let (values, limit) = (store.records.len() - removals, self.settings.bytes_max);
-        format!("{values} values and {removals} unexpired removals take {memory} of {limit} bytes")
+        let (memory, limit) = (store.memory, self.settings.bytes_max);
+        let values = store.records.len() - store.removals.len();
+        format!("{values} values take {memory} of {limit} bytes")
     }
 
     /// Returns by how many seconds `later` follows `earlier`, if that is too much for two clocks.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The latest write of each key, ordered by time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -56,14 +56,29 @@ impl Record {
     pub(crate) fn memory(&self) -> usize {
         OVERHEAD_BYTES + self.key.len() + self.len()
     }
+
+    fn value_memory(&self) -> usize {
+        if self.value.is_some() {
+            self.memory()
+        } else {
+            0
+        }
+    }
 }
 
 pub(crate) struct Store {
     pub(crate) records: BTreeMap<Id, Arc<Record>>,
     pub(crate) ids: BTreeMap<String, Id>,
+    /// The memory of the values.
     pub(crate) memory: usize,
-    /// The number of tombstones.
-    pub(crate) removals: usize,
+    /// The tombstones. They have a limit of their own, so that removed keys cannot fill the map.
+    pub(crate) removals: BTreeSet<Id>,
+    removal_memory: usize,
+    removal_memory_max: usize,
+    /// The number of tombstones that were dropped because of that limit.
+    removals_dropped: u64,
+    /// The local writes that no peer is known to have.
+    pub(crate) undelivered: BTreeSet<Id>,
     /// Records before this time are dropped and refused. A tombstone is later than the value that
     /// it removed, so a member that has dropped the tombstone also refuses that value.
     horizon: u64,
@@ -74,12 +89,16 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(removal_memory_max: usize) -> Self {
         Self {
             records: BTreeMap::new(),
             ids: BTreeMap::new(),
             memory: 0,
-            removals: 0,
+            removals: BTreeSet::new(),
+            removal_memory: 0,
+            removal_memory_max,
+            removals_dropped: 0,
+            undelivered: BTreeSet::new(),
             horizon: 0,
             changes: Some(broadcast::Sender::new(CHANGES_MAX)),
             sum: 0,
@@ -91,7 +110,7 @@ impl Store {
     }
 
     /// Stores a record and returns its ID, unless it has expired or is not the latest of its key.
-    /// Fails if it would grow the store beyond `memory_max`.
+    /// Fails if it would grow the values beyond `memory_max`.
     pub(crate) fn merge(&mut self, record: Record, memory_max: usize) -> Result<Option<Id>, Error> {
         let id = Id {
             time: record.time,
@@ -103,21 +122,43 @@ impl Store {
         }
 
         // A write that does not grow the store is accepted even beyond the limit.
-        let freed = self.get(&record.key).map_or(0, |old| old.memory());
-        if self.memory - freed + record.memory() > memory_max.max(self.memory) {
+        let freed = self.get(&record.key).map_or(0, |old| old.value_memory());
+        if self.memory - freed + record.value_memory() > memory_max.max(self.memory) {
             return Err(Error::Full);
         }
 
         if let Some(old_id) = old_id {
             self.remove(old_id);
         }
-        self.memory += record.memory();
-        self.removals += usize::from(record.value.is_none());
+        self.memory += record.value_memory();
+        if record.value.is_none() {
+            self.removals.insert(id);
+            self.removal_memory += record.memory();
+        }
         self.sum = self.sum.wrapping_add(id.hash);
         self.ids.insert(record.key.clone(), id);
         self.notify(&record.key);
         self.records.insert(id, Arc::new(record));
+        self.drop_old_removals();
         Ok(Some(id))
+    }
+
+    /// Keeps the latest tombstones that fit, and at least one. The result depends only on the
+    /// records, so that replicas still converge.
+    fn drop_old_removals(&mut self) {
+        while self.removal_memory > self.removal_memory_max
+            && self.removals.len() > 1
+            && let Some(&oldest) = self.removals.first()
+        {
+            self.remove(oldest);
+            self.removals_dropped += 1;
+            if self.removals_dropped.is_power_of_two() {
+                tracing::info!(
+                    count = self.removals_dropped,
+                    "forgetting the oldest removals"
+                );
+            }
+        }
     }
 
     /// Moves the horizon, and returns the records that it has passed. It follows the clock
@@ -144,8 +185,11 @@ impl Store {
     fn remove(&mut self, id: Id) {
         if let Some(record) = self.records.remove(&id) {
             self.ids.remove(&record.key);
-            self.memory -= record.memory();
-            self.removals -= usize::from(record.value.is_none());
+            self.memory -= record.value_memory();
+            if self.removals.remove(&id) {
+                self.removal_memory -= record.memory();
+            }
+            self.undelivered.remove(&id);
             self.sum = self.sum.wrapping_sub(id.hash);
         }
     }

@@ -20,7 +20,7 @@ fn entries_outlive_their_writer() {
     map.remove("a/2").unwrap();
     let writer = map.clone();
     let left = cluster.block_on(0, async move {
-        writer.flush().await;
+        writer.flush().await.unwrap();
         node.leave_gracefully(secs(3)).await
     });
     assert_eq!(left, Ok(()));
@@ -123,4 +123,72 @@ fn entry_is_read_until_the_last_millisecond_of_any_retention() {
         assert!(map.get("key").is_none() && map.keys("").is_empty());
         assert_eq!(map.snapshot(), empty);
     }
+}
+
+#[test]
+fn entries_and_removals_do_not_expire_by_default() {
+    let mut cluster = Cluster::lan().with_members(2);
+    let map = cluster.map(0);
+    map.insert("kept", "").unwrap();
+    map.insert("removed", "").unwrap();
+    let stale = map.snapshot();
+    cluster.at(0, |host| host.map.remove("removed")).unwrap();
+    cluster.net.run_for(secs(1));
+
+    (0..2).for_each(|host| cluster.at(host, |host| host.clock.step(3_650 * 86_400_000)));
+    cluster.net.run_for(secs(10));
+    map.restore(&stale).unwrap();
+    assert!((0..2).all(|host| cluster.map(host).keys("") == ["kept"]));
+}
+
+#[test]
+fn removed_keys_do_not_fill_the_map() {
+    let mut cluster = Cluster::lan();
+    cluster.settings.bytes_max = 10_000;
+    let mut cluster = cluster.with_members(3);
+    for number in 0..500 {
+        cluster.at(number % 3, |host| {
+            host.map.insert(&number.to_string(), "").unwrap();
+            host.map.remove(&number.to_string()).unwrap();
+        });
+        cluster.net.run_for(secs(1) / 100);
+    }
+    cluster
+        .at(0, |host| host.map.insert("large", [0; 9_000]))
+        .unwrap();
+    cluster.net.run_for(secs(20));
+
+    let snapshot = cluster.map(0).snapshot();
+    assert!(snapshot.len() < 10_000, "old removals are dropped");
+    assert!((1..3).all(|host| cluster.map(host).snapshot() == snapshot));
+    assert_eq!(cluster.map(1).keys(""), ["large"]);
+    assert_eq!(take_warnings(), "");
+}
+
+#[test]
+fn flush_fails_until_a_peer_has_the_writes() {
+    let flush = |cluster: &mut Cluster| {
+        let map = cluster.map(0);
+        cluster.block_on(0, async move { map.flush().await })
+    };
+    let mut cluster = Cluster::lan().with_members(3);
+    cluster.split(1);
+    assert_eq!(flush(&mut cluster), Ok(()), "nothing was written");
+    cluster.write(0, 1);
+    assert_eq!(flush(&mut cluster), Err(Error::Undelivered));
+    cluster.net.run_for(secs(30));
+    assert_eq!(
+        flush(&mut cluster),
+        Err(Error::Undelivered),
+        "no peer is active"
+    );
+
+    cluster.net.heal();
+    cluster.net.run_for(secs(30));
+    assert_eq!(flush(&mut cluster), Ok(()));
+
+    // One peer is enough.
+    cluster.split(2);
+    cluster.write(0, 1);
+    assert_eq!(flush(&mut cluster), Ok(()));
 }

@@ -126,18 +126,18 @@ fn expiry_of_values_is_reported_once_a_minute_and_that_of_removals_is_not() {
 }
 
 #[test]
-fn refused_write_is_reported_with_the_number_of_removals() {
+fn refused_write_is_reported_with_the_number_of_values() {
     let mut cluster = Cluster::lan();
     cluster.settings.bytes_max = 1_000;
     let mut cluster = cluster.with_members(1);
     let map = cluster.map(0);
-    for key in ["a", "b", "c", "d", "d"] {
-        map.remove(key).unwrap();
+    for key in ["a", "b", "c", "d"] {
+        map.insert(key, "").unwrap();
     }
-    map.insert("a", "").unwrap();
+    map.remove("removed").unwrap();
 
     (0..3).for_each(|_| assert_eq!(map.insert("e", ""), Err(Error::Full)));
     let log = take_warnings();
-    let warning = "refused a write: 1 values and 3 unexpired removals";
+    let warning = "refused a write: 4 values take 808 of 1000 bytes";
     assert_eq!(log.matches(warning).count(), 1, "{log}");
 }

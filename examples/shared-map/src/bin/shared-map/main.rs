@@ -65,8 +65,12 @@ async fn run() -> Result<()> {
     }
 
     // This reveals a misspelt variable. Unknown ones are no error, because Kubernetes sets some.
-    let (retention, encrypted) = (settings.retention, secret.is_some());
-    info!(?retention, ?snapshot, rate, encrypted, "starting");
+    let encrypted = secret.is_some();
+    let retention = match settings.retention {
+        Duration::MAX => "forever".to_owned(),
+        time => format!("{time:?}"),
+    };
+    info!(%retention, ?snapshot, rate, encrypted, "starting");
 
     let listener = TcpListener::bind(http).await;
     let listener = listener.map_err(|error| format!("cannot listen on {http}: {error}"))?;
@@ -116,8 +120,11 @@ async fn serve(
         _ = task => Err(Error::Stopped.into()),
     };
 
-    if timeout(EXIT_TIMEOUT, map.flush()).await.is_err() {
-        warn!("exiting before every peer has this member's writes");
+    match timeout(EXIT_TIMEOUT, map.flush()).await {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) if file.is_some() => info!("{error}, so only the snapshot has them"),
+        Ok(Err(error)) => warn!("{error}, so they are lost"),
+        Err(_) => warn!("exiting before every peer has this member's writes"),
     }
     if let Some(file) = file {
         file.close().await?;
