@@ -251,6 +251,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         addr: *addr,
         seeds: seeds.to_vec(),
     })?;
+    node.ready().await?;
     let client = node.clone();
     thread::spawn(move || {
         for line in io::stdin().lock().split(b'\n').map_while(Result::ok) {

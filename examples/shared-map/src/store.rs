@@ -143,8 +143,8 @@ impl Store {
         Ok(Some(id))
     }
 
-    /// Keeps the latest tombstones that fit, and at least one. The result depends only on the
-    /// records, so that replicas still converge.
+    /// Keeps the latest tombstones that fit, and at least one. All replicas drop the oldest, so they
+    /// still converge.
     fn drop_old_removals(&mut self) {
         while self.removal_memory > self.removal_memory_max
             && self.removals.len() > 1

@@ -68,8 +68,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the estimated round-trip time to a member without waiting, or zero for this node.
     ///
     /// The first call starts a measurement. The result is `None` until that has a sample, and while
-    /// the member is suspected or does not respond. A member that has turned off
-    /// [`receive_meta`](crate::NodeConfig::receive_meta) cannot be measured.
+    /// the member is suspected or does not respond. A member that does not
+    /// [receive metadata](crate::NodeConfig::receive_meta) cannot be measured.
     #[must_use]
     pub fn rtt(&self, member: &MemberView<I>) -> Option<Duration> {
         self.start_measuring(std::slice::from_ref(&member.id));

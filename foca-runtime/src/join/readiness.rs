@@ -74,9 +74,9 @@ impl fmt::Display for Readiness {
             Self::Stopped => f.write_str("this member has ended"),
             Self::Isolated { seeds } => write!(
                 f,
-                "no answer from {} within the join timeout: no member runs there, a firewall drops \
-                 the traffic, or the secret, cluster name or transport differs. If this member \
-                 should serve alone, set `may_start_alone`",
+                "no answer from {} within the join timeout: no member runs there, DNS fails, a \
+                 firewall drops the traffic, or the secret, cluster name or transport differs. If \
+                 this member should serve alone, set `may_start_alone`",
                 list_seeds(seeds)
             ),
         }

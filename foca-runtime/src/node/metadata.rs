@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use foca_core::{Accept, Broadcasts, Codec, Instant, Status, Wire};
+use foca_core::{Broadcasts, Codec, Instant, Status};
 use foca_meta::{
     EventError, FALLBACK_DATAGRAM_BYTES, Meta, MetaError, MetaStats, QueryError, UserEvent,
     UserQuery,
@@ -14,6 +14,7 @@ use crate::config::stall_threshold;
 use crate::metadata::codec::{Encoded, ValueDecoder};
 use crate::metadata::tags::{LocalMetadata, NAME};
 use crate::node::Node;
+use crate::node::extension::is_migrated;
 use crate::node::leave::Stage;
 use crate::node::rollback::RollbackDetector;
 use crate::{Address as _, Addressable};
@@ -201,12 +202,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.extension.is_deferred |= self.extension.enable(now, &mut self.foca).is_none();
     }
 
-    /// Starts a deferred extension once the old wire format is rejected. Doing so at an earlier step
-    /// of the migration would prevent a rollback.
+    /// Starts a deferred extension once the migration is complete.
     pub(super) fn start_deferred_meta(&mut self, now: Instant) {
-        let config = self.config();
-        let is_migrated = config.wire == Wire::Native && config.accept == Accept::Own;
-        if is_migrated && self.extension.is_deferred {
+        if is_migrated(self.config()) && self.extension.is_deferred {
             // Publish a value, so that peers do not wait for one.
             self.extension.is_deferred = self.update_local_meta(now, |_| ()).is_err();
         }

@@ -9,7 +9,7 @@ use foca_ring::{Ring, RingNode};
 use siphasher::sip::SipHasher13;
 
 use crate::MemberView;
-use crate::view::ring_tags::TagCounts;
+use crate::view::ring_tags::has_invalid_weight;
 use crate::view::treap;
 
 /// An entry of a view. It is immutable and shared between views, so its memory address identifies
@@ -40,7 +40,8 @@ pub(crate) struct RingState<I> {
     pub(crate) ring: Ring<MemberView<I>>,
     /// All members, including those that `ring` omits because another member holds their name.
     members: BTreeMap<Key, Entry<I>>,
-    pub(crate) tags: TagCounts,
+    /// Counted so that checking a correct ring needs no scan.
+    pub(crate) invalid_weights: usize,
     place: Placement<I>,
 }
 
@@ -48,9 +49,9 @@ impl<I: Identity> RingState<I> {
     /// Builds a ring from members that are in [`ring_order`].
     pub(crate) fn new(entries: &[&Entry<I>], place: Placement<I>) -> Self {
         let mut members = Vec::with_capacity(entries.len());
-        let mut tags = TagCounts::default();
+        let mut invalid_weights = 0;
         let ring = Ring::new(entries.iter().map(|entry| {
-            tags.add(entry);
+            invalid_weights += usize::from(has_invalid_weight(entry));
             let node = place(entry);
             members.push((Key::new(entry, &node), Arc::clone(entry)));
             (node, MemberView::clone(entry))
@@ -58,7 +59,7 @@ impl<I: Identity> RingState<I> {
         Self {
             ring,
             members: members.into_iter().collect(),
-            tags,
+            invalid_weights,
             place,
         }
     }
@@ -81,14 +82,14 @@ impl<I: Identity> RingState<I> {
             let key = Key::new(entry, &node);
             if self.members.remove(&key).is_some() {
                 self.ring.remove(node.name());
-                self.tags.remove(entry);
+                self.invalid_weights -= usize::from(has_invalid_weight(entry));
                 changed_names.insert(key.name_hash);
             }
         }
         for entry in added {
             let key = Key::new(entry, &(self.place)(entry));
             self.members.insert(key, Arc::clone(entry));
-            self.tags.add(entry);
+            self.invalid_weights += usize::from(has_invalid_weight(entry));
             changed_names.insert(key.name_hash);
         }
 

@@ -61,7 +61,10 @@ impl Cluster {
             .receive_meta(false)
             .random_seed(self.seed << 16 | u64::from(n));
         let driver = DriverMachine::start(configure(config), self.network.now());
-        self.network.insert(addr(n), driver.expect("valid config"));
+        let driver = driver.expect("valid config");
+        // Only then does it keep all events for `assert_no_crash`.
+        drop(driver.handle().events());
+        self.network.insert(addr(n), driver);
     }
 
     fn handle(&self, n: u16) -> Handle {

@@ -39,6 +39,16 @@ pub(crate) struct Start {
     pub(crate) random_seed: u64,
 }
 
+/// Stands in for the method that the release lacks. Its nodes may always start alone.
+#[allow(dead_code)]
+trait MayStartAlone: Sized {
+    fn may_start_alone(self, _: bool) -> Self {
+        self
+    }
+}
+
+impl MayStartAlone for NodeConfig {}
+
 impl Program {
     pub(crate) fn agent(start: Start, tags: [(&str, String); 3]) -> Self {
         let is_candidate = tags.contains(&("candidate", true.to_string()));
@@ -47,6 +57,7 @@ impl Program {
             .plaintext(Plaintext::Send)
             .random_seed(start.random_seed)
             .seeds(start.seeds)
+            .may_start_alone(true)
             .tags(tags);
         let driver = DriverMachine::start(config, start.now).expect("a valid configuration");
         let handle = driver.handle();

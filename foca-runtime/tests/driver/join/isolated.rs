@@ -26,6 +26,7 @@ fn member(net: &Net, n: u16, seeds: &[u16]) -> Member {
     })
 }
 
+/// Rule: JOIN-15
 #[test]
 fn member_that_is_no_seed_is_ready_only_with_the_cluster() {
     let net = Net::new();

@@ -427,6 +427,18 @@ fn reader_receives_tags_after_a_migration() {
 }
 
 #[test]
+fn reader_that_restarts_during_a_migration_can_roll_back() {
+    let net = Net::new();
+    let mut reader = net.member_with(0, |config| {
+        config
+            .config(at_step(MigrationStep::NativeRules))
+            .receive_meta(true)
+    });
+    migrate(&net, &mut [&mut reader]);
+    assert!(reader.handle.config().extensions);
+}
+
+#[test]
 fn subscriber_receives_events_after_a_migration() {
     let net = Net::new();
     let mut sender = migrating_member(&net, 0, false);

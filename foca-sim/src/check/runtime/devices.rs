@@ -14,7 +14,6 @@ pub(super) fn boot(cluster: &mut Cluster<'_>, index: u16) {
         .config(cluster.plan.config.clone())
         .random_seed(cluster.rng.below(u64::MAX))
         .pause_tolerance(cluster.pause_tolerance)
-        .events_max(1)
         .seeds([cluster.addr(FIRST_DEVICE)]);
     let driver = DriverMachine::start(config, cluster.now()).expect("a valid configuration");
     let network = &mut cluster.network;
