@@ -61,10 +61,7 @@ impl Cluster {
             .receive_meta(false)
             .random_seed(self.seed << 16 | u64::from(n));
         let driver = DriverMachine::start(configure(config), self.network.now());
-        let driver = driver.expect("valid config");
-        // Only then does it keep all events for `assert_no_crash`.
-        drop(driver.handle().events());
-        self.network.insert(addr(n), driver);
+        self.network.insert(addr(n), driver.expect("valid config"));
     }
 
     fn handle(&self, n: u16) -> Handle {
