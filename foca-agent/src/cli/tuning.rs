@@ -24,10 +24,10 @@ const PAUSE_TOLERANCE_MAX: Duration = Duration::from_secs(3_600);
 pub(crate) struct Tuning {
     /// Extra time for which a silent member stays suspect before it is declared down, such as 10s,
     /// to survive garbage collection or VM migration. Delays the detection of a failed host, but
-    /// not that of a crashed process if ICMP errors arrive. Set it on all members. Defaults to 0s,
-    /// or 3s with --profile fast.
+    /// not that of a crashed process if ICMP errors arrive. The lowest value in the cluster
+    /// decides. Defaults to 3s, or 0s with --profile wan or local, and for standby with lan.
     #[arg(long, value_name = "TIME", value_parser = parse_pause_tolerance)]
-    pause_tolerance: Option<Duration>,
+    pub(crate) pause_tolerance: Option<Duration>,
 
     /// Time between probes, from 100ms to 1m. The failure detector's timeouts scale with it. Use
     /// the same on all members. Defaults to that of --profile.

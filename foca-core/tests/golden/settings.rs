@@ -125,5 +125,5 @@ fn settings_that_a_release_lacked_get_their_defaults() {
     let wan = Config::wan();
     assert_eq!(config.handover_delay, wan.handover_delay);
     assert_eq!(config.pause_tolerance, wan.pause_tolerance);
-    assert!(config.detector.refusals && !config.extensions && !config.runtime_tolerates_pauses);
+    assert!(config.detector.refusals && !config.extensions);
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use foca_core::{Config, Instant};
 
-use crate::config::tolerated_pause;
 use crate::io::clock::Clock;
 use crate::notify::lock;
 
@@ -23,7 +22,7 @@ pub(crate) fn stall_timeout(config: &Config) -> Duration {
     let periods = config.probe_period.saturating_mul(STALL_PERIODS);
     periods
         .max(STALL_TIMEOUT_MIN)
-        .saturating_add(tolerated_pause(config))
+        .saturating_add(config.pause_tolerance)
 }
 
 /// The result of the driver health check, [`Handle::liveness`](crate::Handle::liveness).

@@ -33,11 +33,10 @@ impl Stalls {
 
         let is_series = ran_for <= config.probe_period.saturating_mul(MEMORY_PERIODS);
         self.has_stepped_down &= is_series;
-        let keeps_stalling = is_series && length > config.pause_tolerance;
 
         // Each stall restarts the handover delay, so this node would block the election.
         let is_starved = ran_for <= config.handover_delay.saturating_mul(5) / 4;
-        self.awaits_refutation = is_starved || (keeps_stalling && !self.has_stepped_down);
+        self.awaits_refutation = is_starved || (is_series && !self.has_stepped_down);
     }
 
     /// Handles a refutation by any member. Returns whether this node should step down.

@@ -57,7 +57,7 @@ pub(super) fn expect_recovery(run: &mut Run<'_>) -> Option<u16> {
 /// Returns how long a cluster must be stable to count as recovered.
 fn stable_for(period: Duration, pause_tolerance: Duration, rate_limit: Duration) -> Duration {
     // A ping that was lost during the faults interrupts its leader only when it times out.
-    let ping = period * 2 + pause_tolerance.min(QUORUM_PAUSE_MAX) / 2;
+    let ping = period * 2 + pause_tolerance.min(QUORUM_PAUSE_MAX);
     ping.max(period * STABLE_PERIODS + rate_limit)
 }
 
