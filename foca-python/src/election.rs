@@ -18,7 +18,7 @@ use crate::wake_queue::Waker;
 pub(crate) struct Election {
     /// The runtime's election. It is `None` only during `drop`.
     election: Option<foca_runtime_tokio::Election>,
-    lifecycle: Arc<Lifecycle>,
+    pub(crate) lifecycle: Arc<Lifecycle>,
 }
 
 impl Election {
@@ -35,7 +35,10 @@ impl Election {
         }
     }
 
-    fn with<T>(&self, call: impl FnOnce(&foca_runtime_tokio::Election) -> T) -> PyResult<T> {
+    pub(crate) fn with<T>(
+        &self,
+        call: impl FnOnce(&foca_runtime_tokio::Election) -> T,
+    ) -> PyResult<T> {
         let _log = self.lifecycle.enter()?;
         let output = self.election.as_ref().map(call);
         output.ok_or_else(|| EndedError::new_err("the election was dropped"))

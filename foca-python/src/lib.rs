@@ -5,6 +5,7 @@ mod arguments;
 mod discovery;
 mod discovery_watch;
 mod election;
+mod job;
 mod lifecycle;
 mod listener;
 mod log;
@@ -44,6 +45,7 @@ mod _native {
     use super::{
         EndedError, UnansweredError,
         election::{Election, ElectionListener},
+        job::Job,
         listener::Listener,
         log::Log,
         messages::{Events, PendingQuery, Queries, Query},

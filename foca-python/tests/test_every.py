@@ -1,4 +1,4 @@
-"""``Election.every`` on real nodes. Its decisions are tested in ``test_schedule.py``."""
+"""``Election.every`` on real nodes. ``foca-runtime`` tests its decisions."""
 
 import asyncio
 import queue
@@ -11,7 +11,7 @@ from typing import Any
 import foca_cluster
 import pytest
 from conftest import Program
-from foca_cluster import _schedule, blocking
+from foca_cluster import blocking
 
 OPTIONS: dict[str, Any] = {"profile": "local", "tags": {"role": "worker"}}
 ANY = "127.0.0.1:0"
@@ -95,32 +95,6 @@ def test_job_can_step_down_and_leave() -> None:
         seen = set()
         while len(seen) < 2:
             seen.add(done.get(timeout=60))
-
-
-def test_step_down_waits_until_followers_have_forgotten_the_tick(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(_schedule, "HOLD_FOR", 600)
-    ticks: queue.Queue[int] = queue.Queue()
-    # With `lan`, a short stall of a busy machine does not interrupt the leader.
-    with blocking.join(ANY, tags={"role": "worker"}) as node:
-        election = node.election(quorum=1, role="worker")
-        election.every(1, ticks.put, timeout=600)
-        ticks.get(timeout=60)
-        election.step_down()
-        leadership = election.leadership
-        node._scheduler.stop()
-    assert leadership
-
-
-def test_new_member_leaves_ticks_to_the_oldest_until_it_sees_a_leader() -> None:
-    with blocking.join(ANY, tags={"role": "worker"}) as old:
-        # Generations count milliseconds.
-        time.sleep(0.01)
-        with blocking.join(ANY, seeds=[old.addr], tags={"role": "worker"}) as new:
-            new.ready(timeout=60)
-            assert old.election(role="worker", quorum=3)._job_leader() is None
-            assert new.election(role="worker", quorum=3)._job_leader() == old.addr
 
 
 def test_restarted_lifespan_task_replaces_its_jobs() -> None:

@@ -262,8 +262,6 @@ PARENT_HAS_A_JOB = """
 node = join()
 node.set_tag("role", "worker")
 node.election(quorum=1, role="worker").every(3600, abs, timeout=600)
-while "job_ticks_skipped" not in node.stats():
-    time.sleep(0.01)
 in_child(node.leave)
 """
 

@@ -19,14 +19,17 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// every active peer has acknowledged the data, for at most two thirds of `timeout`. It is
     /// skipped if there is nothing to flush.
     ///
+    /// Before `timeout` starts, this waits for running [jobs](crate::Election::every).
+    ///
     /// # Errors
     ///
     /// See [`LeaveError`]. A failed flush is also logged as a warning.
     ///
     /// # Cancel safety
     ///
-    /// Nothing happens until the future is first polled. From then on new user events are rejected,
-    /// and the node shuts down even if the future is dropped. Call it again to wait for the result.
+    /// Nothing happens until the future is first polled. From then on the node shuts down even if
+    /// the future is dropped, and rejects new user events once no job runs. Call it again to wait for
+    /// the result.
     #[doc(alias("shutdown", "leave_cluster"))]
     pub async fn leave_gracefully(&self, timeout: Duration) -> Result<(), LeaveError> {
         let shared = self.shared();

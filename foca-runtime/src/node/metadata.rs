@@ -196,6 +196,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.rollback = RollbackDetector::new(self.now, Some(wall_clock));
     }
 
+    pub(crate) fn unix_time(&self) -> Duration {
+        self.rollback.unix_time(self.now)
+    }
+
     /// Enables metadata, user events and queries, or defers that until the wire format supports
     /// them.
     pub(crate) fn enable_meta(&mut self, now: Instant) {

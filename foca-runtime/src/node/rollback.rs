@@ -23,6 +23,14 @@ impl RollbackDetector {
         }
     }
 
+    /// Returns the Unix time. In a simulation, that is `now`.
+    pub(super) fn unix_time(&self, now: Instant) -> Duration {
+        match self.wall_clock {
+            Some(read) => distance(read(), UNIX_EPOCH),
+            None => now.duration_since(Instant::ZERO),
+        }
+    }
+
     pub(super) fn on_pause(&mut self, pause: Duration) {
         self.longest_pause = self.longest_pause.max(pause);
     }
