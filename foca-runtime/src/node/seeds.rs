@@ -25,9 +25,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Adds seeds. See [`Handle::add_seeds`](crate::Handle::add_seeds).
     pub fn add_seeds(&mut self, now: Instant, addrs: impl IntoIterator<Item = I::Addr>) {
-        for addr in addrs {
-            self.joining.announcer.add(now, &self.foca, &addr);
-        }
+        let addrs: Vec<_> = addrs.into_iter().collect();
+        self.joining.announcer.add(now, &mut self.foca, &addrs);
     }
 
     /// Adds seed names. See [`Handle::add_seed_names`](crate::Handle::add_seed_names).
@@ -35,9 +34,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     where
         I::Addr: From<SocketAddr>,
     {
-        for name in names {
-            self.joining.announcer.add_name(now, &self.foca, name);
-        }
+        let names = names.into_iter().collect();
+        self.joining.announcer.add_names(now, &mut self.foca, names);
     }
 
     /// Returns the address or name of every seed, with its status.

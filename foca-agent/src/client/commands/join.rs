@@ -6,7 +6,10 @@ use crate::Failure;
 use crate::cli::client_args::JoinOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
-use crate::control::join::{JoinResponse, JoinStatus, SeedReport, normalize};
+use crate::control::join::{JoinResponse, JoinStatus, SEEDS_MAX, SeedReport, normalize};
+
+/// Number of seeds per request. One takes up to 8 s, well within the client's timeout.
+const BATCH_LEN: usize = 64;
 
 pub(crate) fn join(options: &JoinOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
@@ -16,13 +19,21 @@ pub(crate) fn join(options: &JoinOptions) -> Result<(), Failure> {
             normalize(seed, own)?;
         }
     }
-    let body = json!({"seeds": options.seeds}).to_string();
-    let text = agent.request_text("POST /v1/join", &body)?;
-    let JoinResponse { seeds } = parse(&text)?;
+
+    // The agent refuses too many seeds, and must do so before it has added any.
+    let count = options.seeds.len();
+    let batch_len = if count > SEEDS_MAX { count } else { BATCH_LEN };
+    let mut seeds = Vec::new();
+    for batch in options.seeds.chunks(batch_len) {
+        let body = json!({"seeds": batch}).to_string();
+        let response: JoinResponse = parse(&agent.request_text("POST /v1/join", &body)?)?;
+        if !options.client.json {
+            print_text(&String::from_iter(response.seeds.iter().map(describe)))?;
+        }
+        seeds.extend(response.seeds);
+    }
     if options.client.json {
-        print_json(&text)?;
-    } else {
-        print_text(&String::from_iter(seeds.iter().map(describe)))?;
+        print_json(&format!("{}\n", json!({"seeds": seeds})))?;
     }
 
     if seeds.iter().any(|seed| seed.status == JoinStatus::Joined) {

@@ -24,7 +24,7 @@ fn long_join_leaves_room_for_acks_and_finds_the_last_seed() {
     run("ip link add name one type veth peer name two && ip link set one up && ip link set two up");
     run("ip address add 10.9.1.1/16 dev one");
 
-    // Side by side, because each takes 18 s.
+    // Side by side, because each takes 30 s.
     let cluster = TestCluster::new("long-join");
     thread::scope(|scope| {
         for (name, commands, abandoned) in [("one", 1, 0), ("four", 4, 0), ("retried", 1, 6)] {
@@ -96,8 +96,8 @@ fn repeated_long_join_contacts_every_name_again() {
     let cluster = TestCluster::new("named-join");
     replace_etc(&cluster.directory, "hosts", "127.0.0.1 seed.test\n");
     let (_agent, socket) = cluster.start("a", &[]);
-    // These take four of the node's rounds.
-    let seeds = [(); 50].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a socket"));
+    // These take two batches, and more of the node's rounds than fit into a command.
+    let seeds = [(); 120].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a socket"));
     let mut line = "join".to_owned();
     for seed in &seeds {
         seed.set_nonblocking(true).expect("a socket");
