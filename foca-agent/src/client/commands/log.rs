@@ -149,8 +149,9 @@ fn describe(entry: &Entry) -> String {
 
     let more = match (&entry.tags, entry.times, entry.seconds, entry.missing) {
         (Some(tags), ..) => format::tags(tags),
-        (_, Some(times), ..) => format!("others suspected it {times} times"),
+        (_, Some(times), ..) => format!("others suspected it {}", format::times(times)),
         (_, _, Some(seconds), _) => format!("its process was stalled for {seconds:.1} s"),
+        (.., Some(1)) => "1 earlier event".to_owned(),
         (.., Some(missing)) => format!("{missing} earlier events"),
         _ if entry.member.is_none() => "earlier events".to_owned(),
         _ => String::new(),
@@ -247,5 +248,17 @@ mod tests {
         );
         assert!(line(r#"{"time":0,"event":"lost","missing":7}"#).ends_with("  7 earlier events"));
         assert!(line(r#"{"time":0,"event":"lost","missing":null}"#).ends_with("  earlier events"));
+    }
+
+    #[test]
+    fn counts_of_one_are_singular() {
+        for (fields, end) in [
+            (r#""event":"accused","times":1"#, " suspected it once"),
+            (r#""event":"accused","times":2"#, " suspected it 2 times"),
+            (r#""event":"lost","missing":1"#, " 1 earlier event"),
+        ] {
+            let line = describe(&parse(&format!(r#"{{"time":0,{fields}}}"#)).expect("valid"));
+            assert!(line.ends_with(end), "{line}");
+        }
     }
 }
