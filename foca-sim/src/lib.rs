@@ -9,6 +9,7 @@
     doc = "
 ## API overview
 
+* `Simulation`, with the feature `tokio`, runs a tokio application.
 * A [`Network`] runs [`Machine`]s over [`Link`]s, and [`levels`] has the machines for foca.
 * [`scenario`] runs scenario files, and [`check`] checks invariants under random faults.
 
@@ -31,6 +32,8 @@ pub mod peers;
 pub mod report;
 #[cfg(feature = "scenario")]
 pub mod scenario;
+#[cfg(feature = "tokio")]
+mod simulation;
 
 #[cfg(feature = "runtime")]
 pub use foca_sim_network::levels;
@@ -41,3 +44,5 @@ pub use foca_sim_network::{
 };
 #[cfg(feature = "cli")]
 pub use foca_sim_papers as paper;
+#[cfg(feature = "tokio")]
+pub use simulation::{Host, Simulation};

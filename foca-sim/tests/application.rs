@@ -1,0 +1,381 @@
+//! Tests of `Simulation`. They are a program of their own, so that they build quickly with
+//! `--cfg tokio_unstable`.
+
+use std::future::pending;
+use std::net::SocketAddr;
+use std::panic::resume_unwind;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use foca_runtime::{Change, GoneReason, Handle};
+use foca_sim::{Link, Simulation};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
+use tokio::task::{spawn_blocking, yield_now};
+use tokio::time::{Instant, interval, sleep};
+
+const MILLI: Duration = Duration::from_millis(1);
+const SECOND: Duration = Duration::from_secs(1);
+
+fn addr(host: u8) -> SocketAddr {
+    ([10, 0, 0, host], 7946).into()
+}
+
+fn start(sim: &mut Simulation, host: u8) -> Handle {
+    let node = sim.start(addr(host), |config| config.seeds([addr(1), addr(2)]));
+    node.expect("a valid configuration")
+}
+
+fn one_host() -> Simulation {
+    let mut sim = Simulation::new(1);
+    start(&mut sim, 1);
+    sim
+}
+
+fn two_hosts() -> (Simulation, [Handle; 2]) {
+    let mut sim = Simulation::new(1);
+    let nodes = [1, 2].map(|host| start(&mut sim, host));
+    sim.run_for(SECOND);
+    (sim, nodes)
+}
+
+#[derive(Clone, Default)]
+struct Log<T>(Arc<Mutex<Vec<T>>>);
+
+impl<T> Log<T> {
+    fn push(&self, entry: T) {
+        self.0.lock().expect("not poisoned").push(entry);
+    }
+
+    fn take(&self) -> Vec<T> {
+        std::mem::take(&mut self.0.lock().expect("not poisoned"))
+    }
+}
+
+/// Logs tokio's time in milliseconds after each sleep of 100 ms, from a task that a task spawns.
+fn log_timer(sim: &Simulation, host: u8) -> Log<u128> {
+    let log = Log::default();
+    let times = log.clone();
+    let timer = async move {
+        let started = Instant::now();
+        loop {
+            sleep(100 * MILLI).await;
+            times.push(started.elapsed().as_millis());
+        }
+    };
+    sim.spawn(addr(host), async { drop(tokio::spawn(timer)) });
+    log
+}
+
+async fn echo(node: Handle) {
+    let mut queries = node.queries();
+    while let Some(query) = queries.next().await {
+        let payload = query.payload.clone();
+        query.respond(payload).expect("a short response");
+    }
+}
+
+async fn next_departure(node: Handle) -> Option<GoneReason> {
+    let mut updates = node.watch();
+    loop {
+        for change in &updates.next().await?.changes {
+            if let Change::Gone(_, reason) = change {
+                return Some(*reason);
+            }
+        }
+    }
+}
+
+#[test]
+fn timers_fire_at_the_time_of_the_network() {
+    let mut sim = one_host();
+    let log = log_timer(&sim, 1);
+    sim.run_for(299 * MILLI);
+    assert_eq!(log.take(), [100, 200]);
+    sim.run_for(MILLI);
+    assert_eq!(log.take(), [300]);
+}
+
+#[test]
+fn query_does_not_wait_for_a_timer_of_the_driver() {
+    let (mut sim, [client, server]) = two_hosts();
+    sim.spawn(addr(2), echo(server.clone()));
+    let server = server.identity();
+    for _ in 0..20 {
+        let deadline = sim.now() + 8 * MILLI;
+        let response = sim.block_on(addr(1), client.query(&server, "echo", b"hi", SECOND));
+        assert_eq!(response.unwrap(), b"hi");
+        assert!(sim.now() <= deadline);
+    }
+}
+
+#[test]
+fn command_from_the_test_is_noticed() {
+    let (mut sim, [a, b]) = two_hosts();
+    let departure = sim.spawn(addr(1), next_departure(a));
+    sim.run_for(MILLI);
+    b.leave();
+    sim.run_for(5 * MILLI);
+    assert!(departure.is_finished());
+}
+
+#[test]
+fn tasks_outlive_a_graceful_leave() {
+    let (mut sim, [a, b]) = two_hosts();
+    let departure = sim.spawn(addr(1), next_departure(a));
+    sim.block_on(addr(2), b.leave_gracefully(3 * SECOND))
+        .unwrap();
+    let reason = sim.block_on(addr(2), departure).unwrap();
+    assert_eq!(reason, Some(GoneReason::Left));
+}
+
+#[test]
+fn crash_drops_the_tasks_without_a_graceful_leave() {
+    struct LeaveOnDrop(Handle);
+
+    impl Drop for LeaveOnDrop {
+        fn drop(&mut self) {
+            self.0.leave();
+        }
+    }
+
+    for crash in [foca_sim::Network::remove, foca_sim::Network::kill] {
+        let (mut sim, [a, b]) = two_hosts();
+        let logs = [1, 2].map(|host| log_timer(&sim, host));
+        let task = sim.spawn(addr(2), async {
+            let _guard = LeaveOnDrop(b);
+            pending::<()>().await;
+        });
+        sim.run_for(MILLI);
+
+        crash(&mut sim, &addr(2));
+        assert_eq!(Arc::strong_count(&logs[1].0), 1);
+        let reason = sim.block_on(addr(1), next_departure(a));
+        assert_eq!(reason, Some(GoneReason::Down));
+        assert!(sim.block_on(addr(1), task).unwrap_err().is_cancelled());
+        assert_eq!(logs.map(|log| log.take().is_empty()), [false, true]);
+    }
+}
+
+#[test]
+fn restart_replaces_the_old_member() {
+    let (mut sim, [a, old]) = two_hosts();
+    sim.remove(&addr(2));
+    let new = start(&mut sim, 2);
+    let id = new.identity();
+    assert!(id.generation() > old.identity().generation());
+
+    sim.spawn(addr(2), echo(new));
+    let joined = a.wait_until(|view| view.iter().any(|member| member.id == id));
+    sim.block_on(addr(1), joined).unwrap();
+    let response = sim.block_on(addr(1), a.query(&id, "echo", b"hi", SECOND));
+    assert_eq!(response.unwrap(), b"hi");
+}
+
+#[test]
+fn timers_of_a_paused_host_fire_late() {
+    let (mut sim, _) = two_hosts();
+    let [running, paused] = [1, 2].map(|host| log_timer(&sim, host));
+    // The tasks start at the next millisecond.
+    sim.run_for(151 * MILLI);
+    sim.pause(&addr(2));
+    sim.run_for(300 * MILLI + MILLI / 2);
+    assert_eq!(running.take(), [100, 200, 300, 400]);
+    assert_eq!(paused.take(), [100]);
+
+    sim.resume(&addr(2));
+    sim.run_for(200 * MILLI);
+    assert_eq!(running.take(), [500, 600]);
+    assert_eq!(paused.take(), [450, 550, 650]);
+}
+
+#[test]
+fn resumed_leader_does_not_act_on_its_old_term() {
+    let mut sim = Simulation::new(1);
+    let nodes = [1, 2, 3].map(|host| start(&mut sim, host));
+    let elections = nodes.map(|node| node.election(|_| true).quorum(2));
+    sim.run_for(15 * SECOND);
+    let leader = elections[0].leader().expect("a leader").id.socket_addr();
+    let election = elections.iter().find(|it| it.leadership().is_some());
+    let election = election.expect("a leader").clone();
+    let leads = sim.spawn(leader, async move {
+        sleep(SECOND).await;
+        election.leadership().is_some()
+    });
+    sim.run_for(MILLI);
+
+    sim.pause(&leader);
+    sim.run_for(20 * SECOND);
+    sim.resume(&leader);
+    assert!(!sim.block_on(leader, leads).unwrap());
+}
+
+#[test]
+fn clock_jump_reaches_the_tasks() {
+    let mut sim = one_host();
+    let log = log_timer(&sim, 1);
+    sim.run_for(50 * MILLI);
+    sim.jump_clock(&addr(1), SECOND);
+    sim.run_for(100 * MILLI);
+    assert_eq!(log.take(), [1050, 1150]);
+}
+
+#[test]
+fn tasks_run_while_the_socket_is_blocked() {
+    let (mut sim, _) = two_hosts();
+    let log = log_timer(&sim, 1);
+    sim.block(&addr(1));
+    sim.run_for(3 * SECOND + MILLI);
+    assert_eq!(log.take().len(), 30);
+}
+
+#[test]
+fn yielding_and_blocking_take_no_virtual_time() {
+    let mut sim = one_host();
+    let task = sim.spawn(addr(1), async {
+        for _ in 0..1_000 {
+            yield_now().await;
+        }
+        spawn_blocking(|| std::thread::sleep(20 * MILLI)).await
+    });
+    sim.run_for(Duration::ZERO);
+    assert!(task.is_finished());
+}
+
+#[test]
+#[should_panic(expected = "a task on 10.0.0.1:7946 panicked at")]
+fn panic_in_a_detached_task_fails_the_test() {
+    let mut sim = one_host();
+    sim.block_on(addr(1), async {
+        tokio::spawn(async {
+            sleep(SECOND).await;
+            panic!("bug");
+        });
+    });
+    sim.run_for(2 * SECOND);
+}
+
+#[test]
+#[should_panic(expected = "bug in a closure")]
+fn panic_on_a_blocking_thread_fails_the_test() {
+    let mut sim = one_host();
+    sim.spawn(addr(1), async {
+        spawn_blocking(|| panic!("bug in a closure"));
+    });
+    sim.run_for(MILLI);
+}
+
+#[test]
+fn panics_outside_the_hook_or_the_hosts_are_ignored() {
+    let mut sim = one_host();
+    let task = sim.spawn(addr(1), async { resume_unwind(Box::new(())) });
+    assert!(sim.block_on(addr(1), task).unwrap_err().is_panic());
+    assert!(std::panic::catch_unwind(|| panic!("in the test")).is_err());
+    sim.run_for(MILLI);
+}
+
+#[test]
+#[should_panic(expected = "the future on 10.0.0.1:7946 is still pending after 60s")]
+fn endless_wait_fails_the_test() {
+    one_host().block_on(addr(1), pending::<()>());
+}
+
+#[test]
+#[should_panic(expected = "still pending")]
+fn paused_host_polls_no_future() {
+    let mut sim = one_host();
+    sim.run_for(MILLI);
+    sim.pause(&addr(1));
+    sim.block_on(addr(1), async {});
+}
+
+#[test]
+#[should_panic(expected = "no host at 10.0.0.2:7946")]
+fn wait_on_a_missing_host_fails_the_test() {
+    one_host().block_on(addr(2), async {});
+}
+
+#[tokio::test]
+#[should_panic(expected = "use #[test]")]
+async fn async_test_is_refused() {
+    let _sim = Simulation::new(1);
+}
+
+/// Tokio's random choice of a branch can be seeded only with `--cfg tokio_unstable`.
+macro_rules! select {
+    ($($branches:tt)*) => {
+        #[cfg(tokio_unstable)]
+        tokio::select! { $($branches)* }
+        #[cfg(not(tokio_unstable))]
+        tokio::select! { biased; $($branches)* }
+    };
+}
+
+/// Queries every member and changes a tag, with timers that often expire together.
+async fn application(node: Handle, log: Log<String>) {
+    tokio::spawn(echo(node.clone()));
+    let (me, started) = (node.identity(), Instant::now());
+    let record = move |text: String| log.push(format!("{me} {:?} {text}", started.elapsed()));
+    let (mut queries, mut tags) = (interval(200 * MILLI), interval(400 * MILLI));
+    let mut updates = node.watch();
+    loop {
+        select! {
+            _ = queries.tick() => for member in node.view().iter() {
+                let (node, record, id) = (node.clone(), record.clone(), member.id);
+                tokio::spawn(async move {
+                    record(format!("{id}: {:?}", node.query(&id, "echo", b"", SECOND).await));
+                });
+            },
+            _ = tags.tick() => {
+                record(format!("{:?}", node.set_tag("age", format!("{:?}", started.elapsed()))));
+            }
+            Some(update) = updates.next() => for change in &update.changes {
+                record(change.to_string());
+            },
+        }
+    }
+}
+
+/// Returns the hash of the traffic and the log of the application, after 15 random faults.
+fn run_with_faults(seed: u64) -> (u64, Vec<String>) {
+    let mut sim = Simulation::new(seed);
+    sim.set_link(Link {
+        loss_per_million: 50_000,
+        duplicate_per_million: 10_000,
+        ..Link::default()
+    });
+    let log = Log::default();
+    let restart = |sim: &mut Simulation, host| {
+        sim.kill(&addr(host));
+        let node = start(sim, host);
+        sim.spawn(addr(host), application(node, log.clone()));
+    };
+    for host in 1..=4 {
+        restart(&mut sim, host);
+    }
+
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    for _ in 0..15 {
+        let host = 1 + (rng.next_u32() % 4) as u8;
+        let at = addr(host);
+        match rng.next_u32() % 7 {
+            0 => restart(&mut sim, host),
+            1 => sim.pause(&at),
+            2 => sim.resume(&at),
+            3 => sim.partition(move |from, to| *from == at || *to == at),
+            4 => sim.heal(),
+            5 => sim.jump_clock(&at, SECOND / 3),
+            _ => sim.slow(&at, 3 * MILLI),
+        }
+        sim.run_for(Duration::from_micros(rng.next_u64() % 2_000_000));
+    }
+    (sim.trace_hash(), log.take())
+}
+
+#[test]
+fn same_seed_gives_the_same_run() {
+    let runs = [1, 2, 3].map(run_with_faults);
+    assert_eq!(runs, [1, 2, 3].map(run_with_faults));
+    assert_ne!(runs[0], runs[1]);
+    assert!(runs.iter().all(|(_, log)| log.len() > 100));
+}
