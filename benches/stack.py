@@ -63,10 +63,7 @@ LOAD_SEED = "127.1.0.1:7000"
 REAL_ADDR = f"127.0.0.1:{FIRST_PORT}"
 SIMULATED_MEMBERS_MAX = 1000
 PAUSED_AGENTS_MAX = 10
-# What the clusters of real agents run. `tolerant` is ours, and waits about as long as serf does
-# for a silent host.
-PROGRAMS = ["ours", "tolerant", "serf"]
-PAUSE_TOLERANCE = "--pause-tolerance=5s"
+PROGRAMS = ["ours", "serf"]
 
 Process = subprocess.Popen[bytes]
 
@@ -249,7 +246,7 @@ def query(args: Args) -> Samples:
 
 def programs(args: Args) -> list[tuple[str, list[str]]]:
     """Return the programs to compare, each with its flags."""
-    flags = {"ours": args.agent_flags, "tolerant": [*args.agent_flags, PAUSE_TOLERANCE], "serf": []}
+    flags = {"ours": args.agent_flags, "serf": []}
     return [(program, flags[program]) for program in args.programs]
 
 
@@ -491,7 +488,7 @@ def parse_args() -> Args:
 
     default = ",".join(name for name in SCENARIOS if SCENARIOS[name] in DEFAULT_SCENARIOS)
     add("--only", some_of(SCENARIOS), default, f"some of {','.join(SCENARIOS)}")
-    add("--programs", some_of(PROGRAMS), ",".join(PROGRAMS), f"tolerant has {PAUSE_TOLERANCE}")
+    add("--programs", some_of(PROGRAMS), ",".join(PROGRAMS), "what the real agents run")
     add("--runs", int, 5, "samples per row")
     add("--members", int, 10000, f"generated members; at most {SIMULATED_MEMBERS_MAX} simulated")
     add("--agents", int, 50, "size of the clusters of real agents")

@@ -119,7 +119,10 @@ fn suspicion_lasts(config: &Config, others: u16) -> Duration {
 /// Rule: SCALE-1
 #[test]
 fn suspicion_follows_cluster_size() {
-    let config = Config::lan().with(|settings| settings.detector.decay = None);
+    let config = Config::lan().with(|settings| {
+        settings.detector.decay = None;
+        settings.pause_tolerance = Duration::ZERO;
+    });
     for config in on_both_wires(&config.expect("valid config")) {
         for members in [2, 10, 50, 1_000] {
             let lasted = suspicion_lasts(&config, members - 1).as_secs_f64();

@@ -164,12 +164,32 @@ fn killed_process_is_detected_as_fast_as_without_tolerance() {
     assert!(delayed.len() <= 4, "of over 20 lossy runs: {delayed:?}");
 }
 
+/// Rule: TIME-4
+#[test]
+fn lan_survives_a_pause_of_five_seconds() {
+    for case in cases().filter(|case| case.loss_percent == 0) {
+        for (pause, survives) in [(5, true), (12, false)] {
+            let mut network = case.start(&Config::lan());
+            network.pause(&addr(VICTIM));
+            network.run_for(seconds(pause));
+            network.resume(&addr(VICTIM));
+            network.run_for(seconds(10));
+            let events = support::events(&mut network, 0);
+            let is_down = events.iter().any(|it| matches!(it, Event::MemberDown(_)));
+            assert_eq!(is_down, !survives, "{case:?}, {pause} s");
+        }
+    }
+}
+
 /// Rule: SUS-14
 #[test]
 fn failed_host_is_detected_later_by_the_tolerance() {
     let mut delayed = Vec::new();
     // Loss can pass for an outage, whose extra rounds are part of the tolerance (CHK-12).
-    let impatient = Config::lan().with(|settings| settings.detector.patience = false);
+    let impatient = Config::lan().with(|settings| {
+        settings.detector.patience = false;
+        settings.pause_tolerance = Duration::ZERO;
+    });
     let impatient = impatient.expect("valid config");
     for case in cases() {
         let [plain, tolerant] = [impatient.clone(), tolerant(&Config::lan())].map(|config| {

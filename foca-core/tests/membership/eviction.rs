@@ -10,8 +10,8 @@ use support::{Node, addr, at, both_wires, drain_events, id, member, node_with_me
 
 use State::{Alive, Down, Left, Suspect};
 
-/// The age at which a tombstone becomes evictable: ten times `suspicion`.
-const KEPT_SECONDS: u64 = 40;
+/// The age at which a tombstone becomes evictable: ten times `suspicion`, plus the pause tolerance.
+const KEPT_SECONDS: u64 = 43;
 
 /// Creates a node whose table is full with one live member and tombstones from 1 s, 2 s and 3 s.
 fn full_of_tombstones(config: &Config) -> Node {

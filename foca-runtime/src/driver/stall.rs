@@ -138,7 +138,10 @@ mod tests {
     #[test]
     fn limit_follows_a_quicker_failover() {
         let mut detector = StallDetector::new(&Config::lan(), Duration::ZERO);
-        let quick = Config::lan().with(|it| it.handover_delay = Duration::from_millis(300));
+        let quick = Config::lan().with(|it| {
+            it.handover_delay = Duration::from_millis(300);
+            it.pause_tolerance = Duration::ZERO;
+        });
         detector.set_config(&quick.expect("valid"));
         let mut is_late = |now| detector.on_poll(at(now), Duration::ZERO).is_some();
         assert_eq!(

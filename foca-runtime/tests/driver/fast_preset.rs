@@ -1,4 +1,4 @@
-//! The durations of the runtime that follow `Config::fast`, and only that preset.
+//! The durations of the runtime that follow `Config::fast` or the pause tolerance.
 
 use std::time::Duration;
 
@@ -15,6 +15,11 @@ const STEP: Duration = Duration::from_millis(50);
 fn tuned_lan() -> Config {
     let config = Config::lan().with_probe_period(SECOND / 10);
     let config = config.and_then(|config| config.with(|new| new.pause_tolerance = 3 * SECOND));
+    config.expect("valid")
+}
+
+fn without_tolerance(config: &Config) -> Config {
+    let config = config.with(|new| new.pause_tolerance = Duration::ZERO);
     config.expect("valid")
 }
 
@@ -60,13 +65,35 @@ fn successor_leads_after_the_handover_delay_of_the_preset() {
 
 #[test]
 fn leader_keeps_its_rank_through_a_tolerated_pause_of_its_quorum() {
-    for (config, keeps_rank) in [(Config::fast(), true), (tuned_lan(), false)] {
+    for (config, seconds, keeps_rank) in [
+        (Config::fast(), 2, true),
+        (without_tolerance(&tuned_lan()), 2, false),
+        (Config::lan(), 5, true),
+        (without_tolerance(&Config::lan()), 5, false),
+    ] {
         let net = Net::new();
         let (mut members, elections) = start(&net, &config);
-        run(&net, &mut members[..1], 2 * SECOND);
-        run(&net, &mut members, 3 * SECOND);
+        run(&net, &mut members[..1], seconds * SECOND);
+        run(&net, &mut members, 5 * SECOND);
         assert_eq!(leads(&elections[0]), keeps_rank);
     }
+}
+
+/// Peers that get ICMP errors tolerate no pause, so a later stop would overlap the successor.
+/// Rule: LEAD-8
+#[test]
+fn tolerance_of_lan_does_not_prolong_a_cut_off_leader() {
+    let stops_after = |config: Config| {
+        let net = Net::new();
+        let (mut members, elections) = start(&net, &config);
+        net.cut(&[0], &[1, 2]);
+        (1..200).find(|_| {
+            run(&net, &mut members, STEP);
+            !leads(&elections[0])
+        })
+    };
+    let steps = stops_after(Config::lan()).expect("it stops");
+    assert_eq!(Some(steps), stops_after(without_tolerance(&Config::lan())));
 }
 
 #[test]
@@ -81,8 +108,7 @@ fn long_pause_tolerance_does_not_prolong_a_minority_leader() {
 
 #[test]
 fn pause_that_outlasts_a_failover_interrupts_the_leader() {
-    let intolerant = Config::fast().with(|new| new.pause_tolerance = Duration::ZERO);
-    let intolerant = intolerant.expect("valid");
+    let intolerant = without_tolerance(&Config::fast());
     for (config, is_stall) in [(intolerant, true), (Config::fast(), false)] {
         let net = Net::new();
         let mut peer = net.start(1, 2, |node| node.config(config.clone()));
@@ -150,7 +176,7 @@ fn candidacy_that_comes_with_a_large_change_waits_for_it_to_spread() {
 
 #[test]
 fn tolerated_pause_is_no_stall() {
-    for (config, seconds) in [(Config::fast(), 5), (tuned_lan(), 2)] {
+    for (config, seconds) in [(Config::fast(), 5), (without_tolerance(&Config::fast()), 2)] {
         let timeout = SECOND * seconds;
         let member = MockMember::new(&Net::new(), config, &[]);
         member.stall(&mut [], timeout - STEP);

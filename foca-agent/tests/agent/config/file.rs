@@ -179,7 +179,7 @@ fn check_prints_startup_warnings() {
 fn check_prints_the_tuning_with_its_defaults() {
     let file = "bind = '127.0.0.1:0'\nprobe-interval = '500ms'";
     let (_, text) = check_as_service("check-tuning", file);
-    let expected = "\n# probe interval 0.5s, pause tolerance 0s, datagram size 1232\n";
+    let expected = "\n# probe interval 0.5s, pause tolerance 3s, datagram size 1232\n";
     assert!(text.contains(expected), "{text}");
 }
 

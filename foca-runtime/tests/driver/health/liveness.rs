@@ -29,12 +29,12 @@ fn assert_stays_live(member: &mut MockMember) {
 #[test]
 fn stalled_driver_is_reported_until_it_runs_again() {
     let (mut member, mut peer) = pair(&Net::new());
-    member.stall(&mut [&mut peer], secs(4));
+    member.stall(&mut [&mut peer], secs(7));
     assert_eq!(member.handle.liveness(), Liveness::Live);
     member.stall(&mut [&mut peer], secs(3));
     let liveness = member.handle.liveness();
     assert!(
-        matches!(liveness, Liveness::Stalled(time) if (secs(6)..=secs(7)).contains(&time)),
+        matches!(liveness, Liveness::Stalled(time) if (secs(9)..=secs(10)).contains(&time)),
         "{liveness:?}"
     );
     member.run(&mut [&mut peer], Duration::ZERO);
@@ -64,15 +64,15 @@ fn stall_of_an_idle_driver_is_timed_from_the_first_check() {
     member.run(&mut [], secs(1));
     member.stall(&mut [], secs(60));
     assert_eq!(member.handle.liveness(), Liveness::Live);
-    member.stall(&mut [], secs(5));
-    assert_eq!(member.handle.liveness(), Liveness::Stalled(secs(5)));
+    member.stall(&mut [], secs(8));
+    assert_eq!(member.handle.liveness(), Liveness::Stalled(secs(8)));
 }
 
 #[test]
 fn driver_that_is_never_polled_is_stalled() {
     let member = MockMember::new(&Net::new(), Config::lan(), &[]);
-    member.stall(&mut [], secs(5));
-    assert_eq!(member.handle.liveness(), Liveness::Stalled(secs(5)));
+    member.stall(&mut [], secs(8));
+    assert_eq!(member.handle.liveness(), Liveness::Stalled(secs(8)));
 }
 
 #[test]
