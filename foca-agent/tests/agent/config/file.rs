@@ -50,12 +50,7 @@ fn config_file_is_checked_loaded_and_reloaded() {
     );
     agent.signal("HUP");
     agent.wait_for_line("\"message\":\"SIGHUP: tags rack=7 zone=c\"}");
-    let has = |what: &str| agent.log().iter().any(|line| line.contains(what));
-    assert!(
-        has("SIGHUP: only a restart changes cluster\""),
-        "{:?}",
-        agent.log()
-    );
+    agent.wait_for_line("SIGHUP: only a restart changes cluster\"}");
     write("agent.toml", "bind = 1\nzone = 2\n");
     agent.signal("HUP");
     agent.wait_for_line(&format!(
