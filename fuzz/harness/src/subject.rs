@@ -44,7 +44,7 @@ pub(crate) fn config(choice: u8) -> Config {
                 settings.accept = foca_core::Accept::Both;
             }
             if choice / 32 % 2 == 1 {
-                settings.forget_after = Some(settings.probe_period * 3);
+                settings.forget_after = Some(settings.pause_tolerance + settings.probe_period * 3);
             }
         })
         .expect("valid config")

@@ -110,6 +110,7 @@ impl Configuration {
             settings.periodic_announce = None;
             settings.periodic_announce_to_down = None;
             settings.tell_the_down = false;
+            settings.pause_tolerance = Duration::ZERO;
             settings.detector = self.detector();
         };
         Config::lan()

@@ -40,7 +40,8 @@ const fn info(figure: &'static str, measure: fn(&Runs) -> Option<f64>) -> Target
 }
 
 /// Returns the performance targets for detecting one crash. `first_goals` holds the limits on the
-/// median and the 99th percentile of the seconds until the first peer detects the crash.
+/// median and the 99th percentile of the seconds until the first peer detects the crash. All
+/// limits include the pause tolerance of 3 s.
 const fn crash(first_goals: (f64, f64), informed_goal: f64) -> [Target; 4] {
     [
         target("first Down, median, s", first_goals.0, |runs| {
@@ -52,7 +53,7 @@ const fn crash(first_goals: (f64, f64), informed_goal: f64) -> [Target; 4] {
         target("all informed, median, s", informed_goal, |runs| {
             informed(runs, median)
         }),
-        target("all informed, 99th percentile, s", 8.0, |runs| {
+        target("all informed, 99th percentile, s", 11.0, |runs| {
             informed(runs, p99)
         }),
     ]
@@ -82,8 +83,8 @@ macro_rules! experiments {
 
 // The reference cluster sizes come first, then the `size-*` variants.
 experiments! {
-    "crash-128": "crash", &["nodes=128"], 200, &crash((3.5, 7.5), 4.5);
-    "crash-1000": "crash", &["nodes=1000"], 40, &crash((4.0, 8.0), 5.0);
+    "crash-128": "crash", &["nodes=128"], 200, &crash((6.5, 10.5), 7.5);
+    "crash-1000": "crash", &["nodes=1000"], 40, &crash((7.0, 11.0), 8.0);
     "killed-process-10": "killed-process", &["nodes=10"], 200, &killed(Some(4.0));
     "killed-process-50": "killed-process", &["nodes=50"], 200, &killed(None);
     "blocked-32-of-128": "blocked", &[], 40, BLOCKED;
@@ -113,9 +114,9 @@ experiments! {
     "bootstrap-1000": "bootstrap", &["nodes=1000"], 3, &bootstrap(Some(1.0));
     "bootstrap-1000-loss-2": "bootstrap", &["nodes=1000", LOSS_2], 3, &bootstrap(Some(2.0));
     "quiet-1000": "quiet", &["nodes=1000"], 1, QUIET;
-    "size-3-crash": "crash", &["nodes=3"], 40, &crash((4.0, 8.0), 4.5);
-    "size-10-crash": "crash", &["nodes=10"], 40, &crash((4.0, 8.0), 4.5);
-    "size-32-crash": "crash", &["nodes=32"], 40, &crash((4.0, 8.0), 4.5);
+    "size-3-crash": "crash", &["nodes=3"], 40, &crash((7.0, 11.0), 7.5);
+    "size-10-crash": "crash", &["nodes=10"], 40, &crash((7.0, 11.0), 7.5);
+    "size-32-crash": "crash", &["nodes=32"], 40, &crash((7.0, 11.0), 7.5);
     "size-3-blocked-1": "blocked", &["nodes=3", ONE], 20, &no_crashes(0.05);
     "size-10-blocked-3": "blocked", &["nodes=10", THREE], 20, &no_crashes(0.05);
     "size-32-blocked-8": "blocked", &["nodes=32", EIGHT], 20, &no_crashes(0.05);
