@@ -166,13 +166,10 @@ RULES = [
         "a short blip between groups must down almost nobody",
     ),
     # A leader steps down at a repeated stall that peers notice. This allows for four stalls, each
-    # with its handover delay. Within its pause tolerance it stays, and the next rule applies.
+    # with its handover delay.
     Rule(
         "seconds_without_leader",
-        lambda case: (
-            case.has_healthy_majority
-            and not (case.event == "stalls" and case.pause_tolerance_periods)
-        ),
+        lambda case: case.has_healthy_majority,
         25,
         "a healthy majority must have a leader",
     ),
@@ -183,7 +180,7 @@ RULES = [
         25,
         "stalls must not keep losing jobs",
     ),
-    # The same for eight periods. Without a tolerance, one leader after another is declared down.
+    # The same for eight periods. With less tolerance, one leader after another is declared down.
     Rule(
         "ticks_lost",
         lambda case: case.is_good_lan and case.has_long_turns and case.pause_tolerance_periods > 0,
@@ -210,7 +207,14 @@ RULES = [
 ]
 
 # Empty this list after each release.
-TRADE_OFFS: list[TradeOff] = []
+TRADE_OFFS: list[TradeOff] = [
+    TradeOff(
+        ["seconds_with_incomplete_views", "seconds_with_incomplete_tags", "seconds_without_leader"],
+        lambda case: case.preset == "lan" and case.event in FAILURES,
+        lambda case: Margin(1.5, 3),
+        "`lan` tolerates a pause of 3 s, so a silent host is declared down that much later",
+    ),
+]
 
 # docs/PERFORMANCE.md states these under "Sizing", and examples/firmware/README.md the last.
 LIMITS = [

@@ -82,5 +82,6 @@ impl Drop for Job {
 }
 
 fn saturated(seconds: f64) -> Duration {
-    Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+    let time = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
+    time.max(Duration::from_nanos(1))
 }

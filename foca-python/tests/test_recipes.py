@@ -60,19 +60,22 @@ def test_workers_divide_the_shards_only_while_there_are_enough() -> None:
     asyncio.run(main())
 
 
-def test_job_runs_on_the_hour(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_job_runs_at_a_multiple_of_its_period(capsys: pytest.CaptureFixture[str]) -> None:
+    code = code_with(".every(").replace("3600", "3")
+    lines: list[str] = []
+
+    def has_run_twice() -> bool:
+        lines.extend(capsys.readouterr().out.splitlines())
+        return len(lines) >= 2
+
     async def main() -> None:
         async with join("worker") as a, join("worker", a.addr) as b:
-            monkeypatch.setattr(time, "time", lambda: 1_799_999_999.9)
-            scopes: list[dict[str, Any]] = [{"node": a}, {"node": b}]
-            for scope in scopes:
-                exec(code_with(".every("), scope)
-            await until(lambda: any(scope["election"].leadership for scope in scopes))
-            assert not capsys.readouterr().out
+            for node in (a, b):
+                exec(code, {"node": node})
+            await until(has_run_twice)
 
-            monkeypatch.setattr(time, "time", lambda: 1_800_000_000.9)
-            await until(lambda: "1800000000" in capsys.readouterr().out)
-
+    started = time.time()
     asyncio.run(main())
+    ticks = [int(line.split()[-1]) for line in lines]
+    assert len(set(ticks)) == len(ticks)
+    assert all(tick % 3 == 0 and started < tick <= time.time() for tick in ticks)

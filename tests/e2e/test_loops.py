@@ -47,6 +47,10 @@ def example(request, tmp_path_factory) -> Path:
     """Copies an example into a new project, and returns its executable."""
     name = request.param
     source = (ROOT / f"foca-core/examples/{name}.rs").read_text()
+    # A pause tolerance would hide a loop that runs its timers before it reads its socket.
+    intolerant = "Config::lan().with(|it| it.pause_tolerance = Default::default()).unwrap(),"
+    assert "Config::lan()," in source
+    source = source.replace("Config::lan(),", intolerant)
     header = source.split("//! ```toml\n")[1].split("//! ```")[0]
     dependencies = header.replace("//! ", "").replace("../foca/", f"{ROOT}/")
     package = f'[workspace]\n[package]\nname = "{name}"\nedition = "2024"\n'
@@ -265,8 +269,8 @@ def pause_with_full_socket(member: Process) -> None:
 def test_traffic(processes: Processes, example: Path, traffic: Traffic, pause: str) -> None:
     """Checks one row of the table: with this traffic and pause, the loop keeps four promises."""
     # The agent tolerates just the pause, so it still declares a member down that stays silent.
-    options = [] if pause == "no-pause" else [f"--pause-tolerance={PAUSE_SECONDS}s"]
-    agent = start_agent(processes, SEED, *options)
+    tolerance = 0 if pause == "no-pause" else PAUSE_SECONDS
+    agent = start_agent(processes, SEED, f"--pause-tolerance={tolerance}s")
     member = start_under_conditions(processes, example, traffic)
     member.wait_for("MemberUp")
     agent.wait_for(f"member up {MEMBER}")

@@ -8,7 +8,7 @@ pub(super) const fn refusals() -> bool {
 /// The value of `Settings::handover_delay` in settings that lack it.
 #[cfg(feature = "extensions")]
 pub(super) const fn handover_delay() -> core::time::Duration {
-    super::presets::HANDOVER_DELAY
+    core::time::Duration::from_secs(2)
 }
 
 /// A setting that this build lacks. Its name is accepted, and it has no position.

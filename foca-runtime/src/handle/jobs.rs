@@ -36,10 +36,12 @@ where
     ///
     /// A run fails if it returns an error, panics, or is cancelled at its `timeout`. It is logged and
     /// not retried, and the leader steps down once the failed periods add up to 30 s. Losing the
-    /// leadership does not stop a run.
+    /// leadership does not stop a run, but the end of the driver does.
     ///
     /// [`leave_gracefully`](Handle::leave_gracefully) first waits until no job is running, for at
-    /// most twice the longest `timeout` plus two seconds.
+    /// most twice the longest `timeout` plus two seconds. So a job that leaves must not await that.
+    ///
+    /// The driver runs the election's filter for a job, so the filter must neither block nor panic.
     ///
     /// ```
     /// use std::time::Duration;
@@ -59,7 +61,7 @@ where
     ///
     /// # Panics
     ///
-    /// Panics unless `period` is a positive, whole number of seconds.
+    /// Panics unless `period` is a positive, whole number of seconds, and `timeout` is positive.
     ///
     /// # Cancel safety
     ///
@@ -146,21 +148,19 @@ where
             period.as_secs() > 0 && period.subsec_nanos() == 0,
             "a job's period must be a positive, whole number of seconds, not {period:?}"
         );
+        assert!(!timeout.is_zero(), "a job's timeout must be positive");
+
         let shared = election.node.shared();
         let id = shared.command(|state, now| {
             if state.engine.is_shutting_down() {
                 return None;
             }
             let wall = state.engine.node.unix_time();
-            let job = Job::new(name.to_owned(), period.as_secs(), timeout, wall);
+            let mut job = Job::new(name.to_owned(), period.as_secs(), timeout, wall);
+            job.election = Arc::downgrade(&election.spec);
             state.run_scheduler = Some(run_scheduler);
             state.engine.scheduler.due = Some(now);
-            Some(
-                state
-                    .engine
-                    .scheduler
-                    .add(job, Arc::downgrade(&election.spec)),
-            )
+            Some(state.engine.scheduler.add(job))
         })?;
         Some(Self {
             node: election.node.clone(),
@@ -203,15 +203,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Ticks<I, C, B> {
         self.command(|scheduler, _| {
             if let Some(job) = scheduler.schedule.jobs.get_mut(&self.id) {
                 job.timeout = timeout;
-                let spec = Arc::downgrade(&election.spec);
-                scheduler.elections.insert(self.id, spec);
+                job.election = Arc::downgrade(&election.spec);
             }
         });
     }
 
     /// Removes the job, so that no run starts, and a leave waits for none.
     pub fn remove(&self) {
-        self.command(|scheduler, _| scheduler.remove(self.id));
+        self.command(|scheduler, _| drop(scheduler.schedule.jobs.remove(&self.id)));
     }
 
     /// Is ready once the current run has timed out, or the node has stopped.
@@ -262,23 +261,22 @@ where
     let (now, wall, elections) = shared.command(|state, now| {
         let engine = &mut state.engine;
         engine.scheduler.due = None;
-        (
-            now,
-            engine.node.unix_time(),
-            engine.scheduler.elections.clone(),
-        )
+        let jobs = engine.scheduler.schedule.jobs.iter();
+        let elections: Vec<_> = jobs.map(|(id, job)| (*id, job.election.clone())).collect();
+        (now, engine.node.unix_time(), elections)
     });
 
     // The leaders are read after the clocks, so a pause cannot give an old leader a new tick.
     let mut leaders = Vec::new();
     for (id, election) in elections {
-        let leader = election.upgrade().map(|spec| job_leader(&node, &spec));
+        let leader = election.upgrade().map(|spec| job_leader(&node, id, &spec));
         leaders.push((id, leader.unwrap_or(Leader::None)));
     }
 
     let mut state = shared.lock();
+    let runs = state.engine.scheduler.runs();
     let decision = state.engine.scheduler.step(now, wall, leaders);
-    let has_work = state.engine.scheduler.has_work();
+    let must_wake = state.engine.scheduler.runs() != runs;
     drop(state);
 
     if decision.step_down {
@@ -287,13 +285,13 @@ where
     if decision.may_leave {
         shared.command(|state, _| state.engine.on_jobs_finished());
     }
-    if has_work {
+    if must_wake {
         shared.jobs.change(|_| ());
     }
 }
 
-/// Returns the member that is responsible for the ticks of an election.
-fn job_leader<I, C, B>(node: &Handle<I, C, B>, spec: &Arc<ElectionSpec<I>>) -> Leader<I>
+/// Returns the member that is responsible for the ticks of the job `id`.
+fn job_leader<I, C, B>(node: &Handle<I, C, B>, id: u64, spec: &Arc<ElectionSpec<I>>) -> Leader<I>
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
@@ -301,11 +299,14 @@ where
 {
     let (leader, _) = node.evaluate_election(spec);
     let mut state = node.shared().lock();
-    state.engine.scheduler.has_seen_leader |= leader.is_some();
+    let Some(job) = state.engine.scheduler.schedule.jobs.get_mut(&id) else {
+        return Leader::None;
+    };
+    job.has_seen_leader |= leader.is_some();
     match leader {
         Some(leader) if leader.is_me => return Leader::Me,
         Some(leader) => return Leader::Peer(leader.id),
-        None if state.engine.scheduler.has_seen_leader => return Leader::None,
+        None if job.has_seen_leader => return Leader::None,
         None => drop(state),
     }
 

@@ -1,12 +1,14 @@
 //! The ticks and runs of one job on one member.
 
 use std::collections::VecDeque;
+use std::sync::Weak;
 use std::time::Duration;
 
 use foca_core::Instant;
 use tracing::{error, warn};
 
 use crate::Addressable;
+use crate::election::spec::ElectionSpec;
 
 /// Time after a tick for which its run may still start, and by which a clock may go back.
 const LATE_MAX: Duration = Duration::from_secs(30);
@@ -60,6 +62,9 @@ pub(crate) struct Job<I> {
     /// In seconds.
     period: u64,
     pub(crate) timeout: Duration,
+    /// It is weak, so that no filter is dropped under the node lock.
+    pub(crate) election: Weak<ElectionSpec<I>>,
+    pub(crate) has_seen_leader: bool,
     pub(crate) leader: Leader<I>,
     leader_since: Instant,
     pub(crate) run: Option<Run>,
@@ -83,6 +88,8 @@ impl<I: Addressable> Job<I> {
             name,
             period,
             timeout,
+            election: Weak::new(),
+            has_seen_leader: false,
             leader: Leader::None,
             leader_since: Instant::ZERO,
             run: None,
@@ -169,6 +176,11 @@ impl<I: Addressable> Job<I> {
         }
     }
 
+    /// Returns whether it has a run that a leave waits for.
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.run.is_some_and(|run| run.is_awaited)
+    }
+
     pub(crate) fn is_busy(&self) -> bool {
         self.run.is_some() || !self.pending.is_empty()
     }
@@ -244,6 +256,12 @@ impl<I: Addressable> Job<I> {
             return;
         };
         let elapsed = now.duration_since(run.started);
+        if !run.is_taken && elapsed >= self.timeout.min(LATE_MAX) {
+            // If it started now, it could run beside a successor's.
+            self.run = None;
+            self.count_skipped(run.tick, "the application did not start it in time");
+            return self.on_failure(now, run);
+        }
         if elapsed >= self.timeout && !run.has_timed_out {
             error!(
                 "job {} timed out after {} s for tick {}",
@@ -285,11 +303,12 @@ impl<I: Addressable> Job<I> {
 
     fn skip(&mut self, reason: &str) {
         if let Some(tick) = self.pending.pop_front() {
-            self.skipped += 1;
-            warn!(
-                "job {} skipped tick {}: {reason}",
-                self.name, tick.unix_time
-            );
+            self.count_skipped(tick.unix_time, reason);
         }
+    }
+
+    fn count_skipped(&mut self, tick: u64, reason: &str) {
+        self.skipped += 1;
+        warn!("job {} skipped tick {tick}: {reason}", self.name);
     }
 }

@@ -55,8 +55,13 @@ impl<I: Addressable> Schedule<I> {
 
     /// Asks to stop.
     pub(crate) fn leave(&mut self, now: Instant) {
-        if self.stage == Stage::Running {
-            self.stage = Stage::Leaving(now + self.longest_timeout());
+        if self.stage != Stage::Running {
+            return;
+        }
+        self.stage = Stage::Leaving(now + self.longest_timeout());
+        for job in self.jobs.values().filter(|job| job.is_awaited()) {
+            let (name, seconds) = (&job.name, job.timeout.as_secs_f64());
+            tracing::info!("leaving waits for job {name}, for at most {seconds} s");
         }
     }
 
@@ -93,7 +98,7 @@ impl<I: Addressable> Schedule<I> {
     }
 
     fn decide_handover(&mut self, now: Instant) -> Decision {
-        let is_running = self.any(|job| job.run.is_some_and(|run| run.is_awaited));
+        let is_running = self.any(Job::is_awaited);
         if self.stage == Stage::Stopped {
             return Decision {
                 step_down: self.any(|job| job.leader == Leader::Me),

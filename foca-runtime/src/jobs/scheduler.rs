@@ -1,26 +1,18 @@
-//! The schedule of a running node, with the elections of its jobs and its timer.
+//! The schedule of a running node, with its timer and the commands that it defers.
 
-use std::collections::BTreeMap;
-use std::sync::Weak;
 use std::time::Duration;
 
 use foca_core::Instant;
 
 use crate::Addressable;
-use crate::election::spec::ElectionSpec;
 use crate::jobs::job::{Job, Leader};
 use crate::jobs::schedule::{Decision, Schedule};
 
 pub(crate) struct Scheduler<I> {
     pub(crate) schedule: Schedule<I>,
-    /// The election of each job. The references are weak, so that no filter is dropped under the
-    /// node lock.
-    pub(crate) elections: BTreeMap<u64, Weak<ElectionSpec<I>>>,
     next_id: u64,
     /// The time of the next decision.
     pub(crate) due: Option<Instant>,
-    /// Whether one of the elections has had a leader.
-    pub(crate) has_seen_leader: bool,
     /// The timeout of the graceful leave that waits for the jobs.
     pub(crate) leave_timeout: Option<Duration>,
 }
@@ -29,25 +21,17 @@ impl<I: Addressable> Scheduler<I> {
     pub(crate) const fn new() -> Self {
         Self {
             schedule: Schedule::new(),
-            elections: BTreeMap::new(),
             next_id: 0,
             due: None,
-            has_seen_leader: false,
             leave_timeout: None,
         }
     }
 
     /// Adds a job, and returns its ID.
-    pub(crate) fn add(&mut self, job: Job<I>, election: Weak<ElectionSpec<I>>) -> u64 {
+    pub(crate) fn add(&mut self, job: Job<I>) -> u64 {
         self.next_id += 1;
         self.schedule.jobs.insert(self.next_id, job);
-        self.elections.insert(self.next_id, election);
         self.next_id
-    }
-
-    pub(crate) fn remove(&mut self, id: u64) {
-        self.schedule.jobs.remove(&id);
-        self.elections.remove(&id);
     }
 
     /// Leaves the time of a step-down to the schedule. Returns `false` if there are no jobs.
@@ -92,9 +76,10 @@ impl<I: Addressable> Scheduler<I> {
         decision
     }
 
-    /// Returns whether a job has a run to start or to cancel.
-    pub(crate) fn has_work(&self) -> bool {
-        let mut runs = self.schedule.jobs.values().filter_map(|job| job.run);
-        runs.any(|run| !run.is_taken || run.has_timed_out)
+    /// Returns what the tasks of the jobs wait for: each run's tick, and whether it has timed out.
+    pub(crate) fn runs(&self) -> Vec<Option<(u64, bool)>> {
+        let runs = self.schedule.jobs.values().map(|job| job.run);
+        runs.map(|run| run.map(|run| (run.tick, run.has_timed_out)))
+            .collect()
     }
 }

@@ -6,7 +6,7 @@ use crate::Failure;
 use crate::cli::client_args::JoinOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
-use crate::control::join::{JoinResponse, JoinStatus, SEEDS_MAX, SeedReport, normalize};
+use crate::control::join::{JoinResponse, JoinStatus, SeedReport, normalize};
 
 /// Number of seeds per request. One takes up to 8 s, well within the client's timeout.
 const BATCH_LEN: usize = 64;
@@ -20,12 +20,13 @@ pub(crate) fn join(options: &JoinOptions) -> Result<(), Failure> {
         }
     }
 
-    // The agent refuses too many seeds, and must do so before it has added any.
-    let count = options.seeds.len();
-    let batch_len = if count > SEEDS_MAX { count } else { BATCH_LEN };
     let mut seeds = Vec::new();
-    for batch in options.seeds.chunks(batch_len) {
-        let body = json!({"seeds": batch}).to_string();
+    for (index, batch) in options.seeds.chunks(BATCH_LEN).enumerate() {
+        // The agent refuses too many seeds, and must do so before it has added any.
+        let body = match &options.seeds[index * BATCH_LEN + batch.len()..] {
+            [] => json!({"seeds": batch}).to_string(),
+            later => json!({"seeds": batch, "later": later}).to_string(),
+        };
         let response: JoinResponse = parse(&agent.request_text("POST /v1/join", &body)?)?;
         if !options.client.json {
             print_text(&String::from_iter(response.seeds.iter().map(describe)))?;

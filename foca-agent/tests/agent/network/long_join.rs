@@ -116,6 +116,18 @@ fn repeated_long_join_contacts_every_name_again() {
     }
 }
 
+#[test]
+fn list_beyond_the_limit_adds_no_seed() {
+    let cluster = TestCluster::new("excess-join");
+    let (_own, own) = silent_seeds(3);
+    let (agent, socket) = cluster.start("a", &["-a", &own[0], "-a", &own[1], "-a", &own[2]]);
+    let (_seeds, addrs) = silent_seeds(254);
+    let (code, text, error) = cli_output(&socket, &format!("join {}", addrs.join(" ")));
+    assert_eq!((code, &*text), (1, ""));
+    assert!(error.contains("cannot add 254 seeds"), "{error}");
+    assert!(!agent.has_line(&format!("announcing to {}", addrs[0])));
+}
+
 /// Returns sockets that never respond, and their addresses.
 fn silent_seeds(count: usize) -> (Vec<UdpSocket>, Vec<String>) {
     let bind = |_| {

@@ -221,6 +221,25 @@ fn leave_does_not_wait_for_a_dropped_task_or_forever_for_an_idle_one() {
 }
 
 #[test]
+fn starved_task_starts_no_stale_run() {
+    let (net, log, ticks) = (&Net::new(), Log::begin(), &RefCell::new(Vec::new()));
+    let mut cluster = Cluster::new(net);
+    let job = |tick| async move {
+        ticks.borrow_mut().push(tick);
+        Ok::<_, String>(())
+    };
+    let task = cluster.start(0, 1).every("job", 10 * SECOND, SECOND, job);
+    cluster.run(15 * SECOND);
+    cluster.spawn(task);
+    cluster.run(10 * SECOND);
+
+    assert_eq!(*ticks.borrow(), [20]);
+    assert!(log.text().contains("skipped tick 10: the application"));
+    let stats = cluster.members[0].handle.driver_stats();
+    assert_eq!(stats.job_ticks_skipped, 1);
+}
+
+#[test]
 fn step_down_waits_until_followers_have_forgotten_the_tick() {
     let net = &Net::new();
     let mut cluster = Cluster::new(net);

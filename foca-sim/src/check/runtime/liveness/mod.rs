@@ -14,6 +14,7 @@ use std::time::Duration;
 use foca_core::Config;
 use foca_sim_network::random::Dice;
 
+use super::cluster::least_tolerance;
 use super::history;
 use super::load::Load;
 use super::outcome::Outcome;
@@ -27,7 +28,7 @@ use crate::check::{Feature, Plan, Selection};
 const PRESETS: &[fn() -> Config] = &[Config::lan, Config::lan, Config::local, Config::wan];
 
 /// The pause tolerances to draw from, in seconds.
-const PAUSE_TOLERANCES: &[u64] = &[0, 0, 0, 0, 3, 10, 40, 120];
+const PAUSE_TOLERANCES: &[u64] = &[0, 0, 3, 3, 3, 10, 40, 120];
 
 /// Features that most plans have, because the later phases depend on them.
 const LIKELY: [Feature; 4] = [
@@ -87,7 +88,7 @@ fn execute(run: &mut Run<'_>) {
 fn configure(run: &mut Run<'_>, rng: &mut Dice) {
     let cluster = &mut run.cluster;
     let tolerance = Duration::from_secs(draw(rng, PAUSE_TOLERANCES));
-    cluster.pause_tolerance = tolerance.max(cluster.plan.config.pause_tolerance);
+    cluster.pause_tolerance = tolerance.max(least_tolerance(cluster.plan));
     cluster.padding = draw(rng, &[0, 200]);
     cluster.resets_clocks = true;
     if cluster.plan.has(Feature::Broadcasts) {

@@ -158,7 +158,7 @@ mod tests {
     fn recovery_outlasts_the_pings_of_the_previous_outage() {
         let period = Duration::from_millis(100);
         let stable = stable_for(period, Duration::from_secs(120), Duration::ZERO);
-        // A ping times out after one and a half periods, and half of a pause of three seconds.
-        assert!(stable > Duration::from_millis(1_650));
+        // The second ping in a row waits for three periods, and half of a pause of three seconds.
+        assert!(stable > Duration::from_millis(1_800));
     }
 }
