@@ -47,7 +47,7 @@ trait MayStartAlone: Sized {
     }
 }
 
-impl MayStartAlone for NodeConfig {}
+impl MayStartAlone for NodeConfig<NodeId, PostcardCodec> {}
 
 impl Program {
     pub(crate) fn agent(start: Start, tags: [(&str, String); 3]) -> Self {
