@@ -17,6 +17,7 @@ const KEPT_SECONDS: u64 = 43;
 fn full_of_tombstones(config: &Config) -> Node {
     let config = config.with(|settings| {
         settings.suspicion = seconds(4).into();
+        settings.pause_tolerance = seconds(3);
         settings.members_max = 4;
     });
     let mut node = node_with_members(config.expect("valid config"), [member(1, 0, Alive)]);

@@ -10,6 +10,7 @@ use foca_core::{Event, Instant};
 use foca_core_support::random::SplitMix64;
 use foca_core_support::seed_count;
 use foca_runtime_support::log::Log;
+use tracing::Level;
 
 use crate::NodeId;
 use crate::jobs::job::{Job, Leader};
@@ -155,7 +156,7 @@ impl Cluster {
             handovers: vec![(-FOREVER, 0)],
             has_quorum: true,
             records: Vec::new(),
-            log: Log::begin(),
+            log: Log::with_max_level(Level::WARN),
         }
     }
 

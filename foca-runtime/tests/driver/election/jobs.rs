@@ -228,13 +228,17 @@ fn starved_task_starts_no_stale_run() {
         ticks.borrow_mut().push(tick);
         Ok::<_, String>(())
     };
+    let first = net.now().as_micros() / 10_000_000 * 10 + 10;
     let task = cluster.start(0, 1).every("job", 10 * SECOND, SECOND, job);
     cluster.run(15 * SECOND);
     cluster.spawn(task);
     cluster.run(10 * SECOND);
 
-    assert_eq!(*ticks.borrow(), [20]);
-    assert!(log.text().contains("skipped tick 10: the application"));
+    assert_eq!(*ticks.borrow(), [first + 10]);
+    assert!(
+        log.text()
+            .contains(&format!("skipped tick {first}: the application"))
+    );
     let stats = cluster.members[0].handle.driver_stats();
     assert_eq!(stats.job_ticks_skipped, 1);
 }
