@@ -174,8 +174,8 @@ fn lan_survives_a_pause_of_five_seconds() {
             network.run_for(seconds(pause));
             network.resume(&addr(VICTIM));
             network.run_for(seconds(10));
-            let events = support::events(&mut network, 0);
-            let is_down = events.iter().any(|it| matches!(it, Event::MemberDown(_)));
+            let seen = events(&mut network, 0);
+            let is_down = seen.iter().any(|it| matches!(it, Event::MemberDown(_)));
             assert_eq!(is_down, !survives, "{case:?}, {pause} s");
         }
     }
