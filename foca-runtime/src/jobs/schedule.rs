@@ -66,11 +66,12 @@ impl<I: Addressable> Schedule<I> {
     }
 
     pub(crate) fn on_event(&mut self, now: Instant, event: &Event<I>) {
-        let (peer, has_failed) = match event {
-            Event::MemberLeft(peer) => (peer, false),
-            Event::MemberDown(peer) | Event::Renamed { from: peer, .. } => (peer, true),
-            _ => return,
+        let (Event::MemberLeft(peer) | Event::MemberDown(peer) | Event::Renamed { from: peer, .. }) =
+            event
+        else {
+            return;
         };
+        let has_failed = !matches!(event, Event::MemberLeft(_));
         for job in self.jobs.values_mut() {
             job.on_departed(now, peer, has_failed);
         }

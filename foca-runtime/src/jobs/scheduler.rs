@@ -71,7 +71,8 @@ impl<I: Addressable> Scheduler<I> {
 
         // A command may have asked for an earlier decision while the leaders were being read.
         if !decision.may_leave && !self.schedule.jobs.is_empty() {
-            self.due.get_or_insert(now + self.schedule.delay(wall));
+            let next = now + self.schedule.delay(wall);
+            self.due.get_or_insert(next);
         }
         decision
     }
