@@ -98,9 +98,9 @@ experiments! {
     "quiet-128": "quiet", &[], 5, QUIET;
     "slow-100ms-8-of-128": "slow-100ms", &[], 20, SLOW;
     "slow-150ms-1-of-100": "slow-100ms", SLOW_ONE, 20, SLOW;
-    "slow-crashes": "slow-crashes", &[], 20, SLOW_CRASHES;
+    "slow-crashes": "slow-crashes", LONGER, 20, SLOW_CRASHES;
     "blocked-crashes": "blocked-crashes", &[], 60, &crashes_among(11.0, None);
-    "lossy-crashes": "lossy-crashes", &[], 200, &crashes_among(10.0, Some(522.0));
+    "lossy-crashes": "lossy-crashes", &[], 200, &crashes_among(13.0, Some(550.0));
     "cut-crashes": "cut-crashes", &[], 60, &crashes_among(10.0, Some(200.0));
     "starved-16-of-128": "starved", &[], 20, STARVED;
     "rolling-crash-restart-128": "rolling-crash-restart", &[], 10, ROLLING_CRASH_RESTART;
@@ -127,6 +127,9 @@ experiments! {
     "size-1000-loss-25": "loss-25", &["nodes=1000"], 2, &no_crashes(1.0);
 }
 
+/// Outlasts the slowness. A slow member can be falsely down when it crashes, so that only its slow
+/// peers still have to declare it.
+const LONGER: &[&str] = &["duration=180s"];
 const ONE: &str = "faults.block.members={ count = 1 }";
 const THREE: &str = "faults.block.members={ count = 3 }";
 const EIGHT: &str = "faults.block.members={ count = 8 }";
@@ -233,6 +236,7 @@ const SLOW_CRASHES: &[Target] = &[
         mean(runs, |run| run.tallies.declarations_false_by_healthy as f64)
     }),
     info("bytes per node and second", bytes),
+    target("first Down, median, s", 7.5, |runs| first(runs, median)),
     target("crashes never declared, all runs", 0.0, |runs| {
         Some(never_declared(runs) as f64)
     }),
