@@ -207,27 +207,7 @@ RULES = [
 ]
 
 # Empty this list after each release.
-TRADE_OFFS: list[TradeOff] = [
-    TradeOff(
-        ["seconds_with_incomplete_views", "seconds_with_incomplete_tags", "seconds_without_leader"],
-        lambda case: case.preset == "lan" and case.event in FAILURES,
-        lambda case: Margin(1.5, 3),
-        "`lan` tolerates a pause of 3 s, so a silent host is declared down that much later",
-    ),
-    # `RULES` limits both figures too.
-    TradeOff(
-        ["seconds_without_leader"],
-        lambda case: case.event in STALLS,
-        lambda case: Margin(1, 2 * (case.outage_periods * case.stretch + 2)),
-        "a leader is no longer replaced at its first stall, but steps down after its second",
-    ),
-    TradeOff(
-        ["ticks_lost"],
-        lambda case: case.event in STALLS,
-        lambda case: Margin(1, min(case.agents, 6) * case.outage_periods * case.stretch),
-        "each leader that keeps stalling within its tolerance steps down once",
-    ),
-]
+TRADE_OFFS: list[TradeOff] = []
 
 # docs/PERFORMANCE.md states these under "Sizing", and examples/firmware/README.md the last.
 LIMITS = [

@@ -39,16 +39,6 @@ pub(crate) struct Start {
     pub(crate) random_seed: u64,
 }
 
-/// Stands in for the method that the release lacks. Its nodes may always start alone.
-#[allow(dead_code)]
-trait MayStartAlone: Sized {
-    fn may_start_alone(self, _: bool) -> Self {
-        self
-    }
-}
-
-impl MayStartAlone for NodeConfig<NodeId, PostcardCodec> {}
-
 impl Program {
     pub(crate) fn agent(start: Start, tags: [(&str, String); 3]) -> Self {
         let is_candidate = tags.contains(&("candidate", true.to_string()));
