@@ -272,7 +272,7 @@ pub(crate) fn pull_timeout(config: &Config) -> Duration {
 }
 
 /// Returns the destination of an unsolicited message to a member.
-fn to_peer<I: Identity>(id: I, store: &Store<I>, codec: &impl Codec<I>) -> Peer<I> {
+pub(crate) fn to_peer<I: Identity>(id: I, store: &Store<I>, codec: &impl Codec<I>) -> Peer<I> {
     let value = store.get(store.hashes.member_key(codec, id.addr()));
     Peer {
         supports_patches: value.is_some_and(|item| item.supports_patches && item.owner == id),

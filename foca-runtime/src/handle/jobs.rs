@@ -11,10 +11,9 @@ use std::time::Duration;
 use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, Instant, NoBroadcasts};
 
-use crate::driver::shared::Shared;
-use crate::election::spec::ElectionSpec;
-use crate::election::state::ElectionState;
-use crate::jobs::job::{Job, Leader, Run};
+use crate::election::record::JOB_RECEIPTS_MAX;
+use crate::handle::scheduling::run_scheduler;
+use crate::jobs::job::{Job, Progress};
 use crate::jobs::scheduler::Scheduler;
 use crate::notify::Watch;
 use crate::{Addressable, Election, Handle, NodeId};
@@ -26,13 +25,14 @@ where
     B: Broadcasts<I>,
 {
     /// Returns a task that runs `job(tick)` on the leader once per `period`, until the node stops.
-    /// Spawn it on every candidate, right after the start. `name` is for the log.
+    /// Spawn it on every candidate, right after the start. Members recognise a job by its `name` and
+    /// `period`, and jobs that share both by their order.
     ///
     /// A *tick* is a Unix time in seconds that is a multiple of `period`, so a daily job runs at
-    /// midnight UTC. A tick that falls into a handover runs on the next leader, up to 30 s late. One
-    /// is lost if the leader has failed unnoticed, and skipped while a run takes longer than the
-    /// period. A partition, a crash or clocks that differ by over 0.25 s can repeat one. To rule that
-    /// out, store the tick under a unique key in the job's transaction.
+    /// midnight UTC. The leader tells its peers each tick that it begins. After a handover or a
+    /// failure, the next leader runs the others in a burst, up to 30 s late. Ticks are skipped while
+    /// a run takes longer than the period. One can repeat if its leader crashes or is cut off as it
+    /// begins it. To rule that out, store the tick under a unique key in the job's transaction.
     ///
     /// A run fails if it returns an error, panics, or is cancelled at its `timeout`. It is logged and
     /// not retried, and the leader steps down once the failed periods add up to 30 s. Losing the
@@ -65,8 +65,8 @@ where
     ///
     /// # Cancel safety
     ///
-    /// Dropping the task cancels a run and removes the job at once, which can lose or repeat a tick.
-    /// So let it run until the leave has ended.
+    /// Dropping the task cancels a run and removes the job at once, so let it run until the leave
+    /// has ended.
     #[doc(alias("cron", "interval", "schedule"))]
     #[must_use = "the job runs while this task is polled: spawn it"]
     pub fn every<J, F, E>(
@@ -160,6 +160,13 @@ where
             job.election = Arc::downgrade(&election.spec);
             state.run_scheduler = Some(run_scheduler);
             state.engine.scheduler.due = Some(now);
+            if state.engine.scheduler.schedule.jobs.len() >= JOB_RECEIPTS_MAX {
+                state.stats.job_receipts_omitted += 1;
+                tracing::warn!(
+                    "with job {name}, this member has over {JOB_RECEIPTS_MAX} jobs, so a change of \
+                     leader can lose or repeat ticks: combine jobs that have the same period"
+                );
+            }
             Some(state.engine.scheduler.add(job))
         })?;
         Some(Self {
@@ -177,10 +184,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Ticks<I, C, B> {
         if self.has_ended.poll_until(cx, |ended| *ended).is_ready() {
             return Poll::Ready(None);
         }
-        match self.with_run(|run| (!std::mem::replace(&mut run.is_taken, true)).then_some(run.tick))
-        {
-            Some(Some(tick)) => Poll::Ready(Some(tick)),
-            Some(None) | None => Poll::Pending,
+        match self.with_job(Job::take) {
+            Some(tick) => Poll::Ready(Some(tick)),
+            None => Poll::Pending,
         }
     }
 
@@ -195,7 +201,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Ticks<I, C, B> {
 
     /// Lets a leave proceed without waiting for the current run.
     pub fn detach(&self) {
-        self.with_run(|run| run.is_awaited = false);
+        self.with_job(|job, _| job.run.as_mut().map(|run| run.is_detached = true));
     }
 
     /// Changes the job's election and timeout. It remembers which ticks have run.
@@ -210,22 +216,26 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Ticks<I, C, B> {
 
     /// Removes the job, so that no run starts, and a leave waits for none.
     pub fn remove(&self) {
-        self.command(|scheduler, _| drop(scheduler.schedule.jobs.remove(&self.id)));
+        self.command(|scheduler, _| {
+            if let Some(job) = scheduler.schedule.jobs.remove(&self.id) {
+                job.abandon();
+            }
+        });
     }
 
     /// Is ready once the current run has timed out, or the node has stopped.
     fn poll_cancelled(&self, cx: &mut Context<'_>) -> Poll<()> {
         let ended = self.has_ended.poll_until(cx, |ended| *ended);
-        if self.with_run(|run| run.has_timed_out) == Some(true) {
+        if self.with_job(|job, _| Some(job.run?.progress)) == Some(Progress::TimedOut) {
             return Poll::Ready(());
         }
         ended
     }
 
-    fn with_run<R>(&self, access: impl FnOnce(&mut Run) -> R) -> Option<R> {
-        let mut state = self.node.shared().lock();
-        let job = state.engine.scheduler.schedule.jobs.get_mut(&self.id)?;
-        job.run.as_mut().map(access)
+    fn with_job<R>(&self, access: impl FnOnce(&mut Job<I>, Instant) -> Option<R>) -> Option<R> {
+        let shared = self.node.shared();
+        let (mut state, now) = shared.lock_at(shared.now());
+        access(state.engine.scheduler.schedule.jobs.get_mut(&self.id)?, now)
     }
 
     /// Changes the scheduler, and has the driver decide again.
@@ -246,76 +256,5 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for Ticks<I, C, B> {
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Ticks<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ticks").finish_non_exhaustive()
-    }
-}
-
-/// Makes the scheduler's next decision. The driver calls this without the node lock, because it runs
-/// the filters of the elections.
-fn run_scheduler<I, C, B>(shared: &Arc<Shared<I, C, B>>)
-where
-    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
-    C: Codec<I>,
-    B: Broadcasts<I>,
-{
-    let node = Handle::new(Arc::clone(shared));
-    let (now, wall, elections) = shared.command(|state, now| {
-        let engine = &mut state.engine;
-        engine.scheduler.due = None;
-        let jobs = engine.scheduler.schedule.jobs.iter();
-        let elections: Vec<_> = jobs.map(|(id, job)| (*id, job.election.clone())).collect();
-        (now, engine.node.unix_time(), elections)
-    });
-
-    // The leaders are read after the clocks, so a pause cannot give an old leader a new tick.
-    let mut leaders = Vec::new();
-    for (id, election) in elections {
-        let leader = election.upgrade().map(|spec| job_leader(&node, id, &spec));
-        leaders.push((id, leader.unwrap_or(Leader::None)));
-    }
-
-    let mut state = shared.lock();
-    let runs = state.engine.scheduler.runs();
-    let decision = state.engine.scheduler.step(now, wall, leaders);
-    let must_wake = state.engine.scheduler.runs() != runs;
-    drop(state);
-
-    if decision.step_down {
-        node.elect(ElectionState::step_down);
-    }
-    if decision.may_leave {
-        shared.command(|state, _| state.engine.on_jobs_finished());
-    }
-    if must_wake {
-        shared.jobs.change(|_| ());
-    }
-}
-
-/// Returns the member that is responsible for the ticks of the job `id`.
-fn job_leader<I, C, B>(node: &Handle<I, C, B>, id: u64, spec: &Arc<ElectionSpec<I>>) -> Leader<I>
-where
-    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
-    C: Codec<I>,
-    B: Broadcasts<I>,
-{
-    let (leader, _) = node.evaluate_election(spec);
-    let mut state = node.shared().lock();
-    let Some(job) = state.engine.scheduler.schedule.jobs.get_mut(&id) else {
-        return Leader::None;
-    };
-    job.has_seen_leader |= leader.is_some();
-    match leader {
-        Some(leader) if leader.is_me => return Leader::Me,
-        Some(leader) => return Leader::Peer(leader.id),
-        None if job.has_seen_leader => return Leader::None,
-        None => drop(state),
-    }
-
-    // A new member sees no leader for its first seconds, even if there is one. If it kept those
-    // ticks, it would repeat them when it replaces that leader in a deploy.
-    let view = node.view();
-    let candidates = view.iter().filter(|member| (spec.is_candidate)(member));
-    match candidates.min_by_key(|member| member.id.generation()) {
-        Some(oldest) if !oldest.is_me => Leader::Peer(oldest.id.clone()),
-        Some(_) | None => Leader::None,
     }
 }

@@ -1,19 +1,19 @@
 //! The decisions behind [`Election::every`](crate::Election::every), without a clock or a task.
 //!
-//! Members exchange no messages about ticks. They agree on who runs one by timing:
+//! The leader publishes a *receipt* for each job in its election record: the latest tick that it
+//! has begun or skipped. Every candidate keeps the later ticks in its [`backlog`], and runs them if
+//! it is elected. On the leader, a tick takes these steps:
 //!
 //! ```text
-//! the tick             CONFIRM_AFTER                    HOLD_FOR
-//! |--------------------|--------------------------------|---------------->
-//! the leader runs it   followers that still see that    the leader may
-//!                      leader forget the tick           hand over
+//! it is due ──▶ some candidates respond to a ping ──▶ its receipt is sent ──▶ the job starts
 //! ```
 //!
-//! So a follower still has a tick at a graceful handover only if the leader has not run it. The two
-//! gaps absorb clock skew and latency. For a tick that had to wait, both count from the election.
+//! Without the ping, a leader that is cut off would begin ticks whose receipts reach no peer.
+//! `docs/RULES.md` has the rules.
 
+pub(crate) mod backlog;
 pub(crate) mod job;
-mod schedule;
+pub(crate) mod schedule;
 pub(crate) mod scheduler;
 #[cfg(test)]
 mod tests;

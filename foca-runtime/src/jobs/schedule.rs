@@ -2,15 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::mem::take;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use foca_core::{Event, Instant};
+use foca_core::Instant;
 
-use crate::Addressable;
+use crate::election::spec::ElectionSpec;
 use crate::jobs::job::{Job, Leader};
 
-/// Time between decisions while a tick, a run or a handover is pending.
+/// Time between decisions during a run or a handover.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Time for which the application may still take a run after the handover. This bounds a leave.
+const LAST_OFFER_MAX: Duration = Duration::from_secs(1);
 
 /// What a member must do now, besides its runs.
 #[derive(Default)]
@@ -26,31 +30,58 @@ enum Stage {
     Leaving(Instant),
     /// The member has handed over, and starts no further run.
     Stopped,
+    /// Its last runs have ended too.
+    Left,
 }
 
 pub(crate) struct Schedule<I> {
     pub(crate) jobs: BTreeMap<u64, Job<I>>,
     stage: Stage,
-    wants_step_down: bool,
     /// Since when another member would be a better leader.
     unfit_since: Option<Instant>,
     pub(crate) ticks_skipped: u64,
+    pub(crate) runs_failed: u64,
 }
 
-impl<I: Addressable> Schedule<I> {
+impl<I> Schedule<I> {
     pub(crate) const fn new() -> Self {
         Self {
             jobs: BTreeMap::new(),
             stage: Stage::Running,
-            wants_step_down: false,
             unfit_since: None,
             ticks_skipped: 0,
+            runs_failed: 0,
         }
     }
 
-    /// Asks for a handover, which does not wait for running jobs.
-    pub(crate) const fn step_down(&mut self) {
-        self.wants_step_down = true;
+    /// Returns the elections that have jobs.
+    pub(crate) fn elections(&self) -> Vec<Weak<ElectionSpec<I>>> {
+        let mut elections: Vec<Weak<_>> = Vec::new();
+        for job in self.jobs.values() {
+            if !elections.iter().any(|other| other.ptr_eq(&job.election)) {
+                elections.push(job.election.clone());
+            }
+        }
+        elections
+    }
+
+    pub(crate) fn jobs_of(
+        &mut self,
+        spec: &Arc<ElectionSpec<I>>,
+    ) -> impl Iterator<Item = &mut Job<I>> {
+        let jobs = self.jobs.values_mut();
+        jobs.filter(|job| job.election.as_ptr() == Arc::as_ptr(spec))
+    }
+
+    /// Returns the receipts for this member's record.
+    pub(crate) fn receipts(&mut self) -> BTreeMap<u32, u64> {
+        // Two elections can share a key. In one that this member only observes, the receipt is zero.
+        let mut receipts = BTreeMap::new();
+        for job in self.jobs.values_mut() {
+            let receipt = receipts.entry(job.key).or_default();
+            *receipt = job.publish().max(*receipt);
+        }
+        receipts
     }
 
     /// Asks to stop.
@@ -65,16 +96,8 @@ impl<I: Addressable> Schedule<I> {
         }
     }
 
-    pub(crate) fn on_event(&mut self, now: Instant, event: &Event<I>) {
-        let (Event::MemberLeft(peer) | Event::MemberDown(peer) | Event::Renamed { from: peer, .. }) =
-            event
-        else {
-            return;
-        };
-        let has_failed = !matches!(event, Event::MemberLeft(_));
-        for job in self.jobs.values_mut() {
-            job.on_departed(now, peer, has_failed);
-        }
+    pub(crate) fn has_left(&self) -> bool {
+        self.stage == Stage::Left
     }
 
     /// Starts the runs that are due, and returns the other actions. Update all jobs first.
@@ -82,6 +105,7 @@ impl<I: Addressable> Schedule<I> {
         let decision = self.decide_handover(now);
         for job in self.jobs.values_mut() {
             self.ticks_skipped += take(&mut job.skipped);
+            self.runs_failed += take(&mut job.failed);
         }
         decision
     }
@@ -90,8 +114,8 @@ impl<I: Addressable> Schedule<I> {
     pub(crate) fn delay(&self, wall: Duration) -> Duration {
         // Waking at every full second also notices a step of the clock, and a suspend.
         let until_second = Duration::from_micros(1_000_000 - u64::from(wall.subsec_micros()));
-        let is_busy = self.jobs.values().any(Job::is_busy) || self.unfit_since.is_some();
-        if is_busy || self.wants_step_down || self.stage != Stage::Running {
+        let is_busy = self.any(|job| job.run.is_some()) || self.unfit_since.is_some();
+        if is_busy || self.stage != Stage::Running {
             until_second.min(POLL_INTERVAL)
         } else {
             until_second
@@ -99,12 +123,17 @@ impl<I: Addressable> Schedule<I> {
     }
 
     fn decide_handover(&mut self, now: Instant) -> Decision {
+        // Jobs that overlap may never be idle together. Their last runs then end after the handover.
         let is_running = self.any(Job::is_awaited);
-        if self.stage == Stage::Stopped {
-            return Decision {
-                step_down: self.any(|job| job.leader == Leader::Me),
-                may_leave: !is_running,
-            };
+        match self.stage {
+            Stage::Leaving(deadline) if now >= deadline || !is_running => {
+                // A leave first flushes, which would delay the successor.
+                return self.stop(now, self.any(|job| job.leader != Leader::Peer));
+            }
+            Stage::Stopped | Stage::Left => {
+                return self.stop(now, self.any(|job| job.leader == Leader::Me));
+            }
+            Stage::Running | Stage::Leaving(_) => {}
         }
 
         // A member that stays could overlap with its successor again and again, so it always waits
@@ -114,43 +143,35 @@ impl<I: Addressable> Schedule<I> {
         let longest = self.longest_timeout();
         let unfit_until = self.unfit_since.map(|since| since + longest + longest);
         let ends_in_time = |job: &Job<I>| unfit_until.is_none_or(|end| now + job.timeout <= end);
-
-        // Jobs that overlap may never be idle together. Their last runs then end after the handover.
-        let is_overdue = matches!(self.stage, Stage::Leaving(deadline) if now >= deadline);
-        for job in self.jobs.values_mut() {
-            if is_overdue {
-                job.skip_owed(now, "this member is leaving");
-            } else if !ends_in_time(job) {
-                job.skip_owed(now, "this member is stepping down");
-            }
-        }
-
-        if self.jobs.values().all(|job| job.can_hand_over(now)) {
-            if is_overdue || (self.stage != Stage::Running && !is_running) {
-                // A leave first flushes, and followers would trust this member with ticks meanwhile.
-                self.stage = Stage::Stopped;
-                return Decision {
-                    step_down: self.any(|job| !matches!(job.leader, Leader::Peer(_))),
-                    may_leave: !is_running,
-                };
-            }
-
-            if let Some(problem) = problem.filter(|_| !is_running) {
-                tracing::warn!("this member steps down, because {problem}");
-                self.wants_step_down = true;
-            }
-            if take(&mut self.wants_step_down) {
-                return Decision {
-                    step_down: true,
-                    may_leave: false,
-                };
-            }
+        if let Some(problem) = problem.filter(|_| !is_running) {
+            tracing::warn!("this member steps down, because {problem}");
+            return Decision {
+                step_down: true,
+                may_leave: false,
+            };
         }
 
         for job in self.jobs.values_mut().filter(|job| ends_in_time(job)) {
             job.start(now);
         }
         Decision::default()
+    }
+
+    /// Starts no further run, and lets the leave proceed once the last ones have ended.
+    fn stop(&mut self, now: Instant, step_down: bool) -> Decision {
+        for job in self.jobs.values_mut() {
+            job.expire_offer(now, LAST_OFFER_MAX);
+        }
+        let may_leave = !self.any(Job::is_awaited);
+        self.stage = if may_leave {
+            Stage::Left
+        } else {
+            Stage::Stopped
+        };
+        Decision {
+            step_down,
+            may_leave,
+        }
     }
 
     /// Returns the time for which a leave may wait before the handover, and again after it.

@@ -1,19 +1,21 @@
-//! The schedule against fake clocks and a model of the election. Times are in milliseconds.
+//! Slow runs, failures and clock steps, against fake clocks and a model of the election. Times are in
+//! milliseconds. The tests of the driver cover handovers and network faults.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::ops::Range;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
-use foca_core::{Event, Instant};
+use foca_core::Instant;
 use foca_core_support::random::SplitMix64;
 use foca_core_support::seed_count;
 use foca_runtime_support::log::Log;
 use tracing::Level;
 
 use crate::NodeId;
-use crate::jobs::job::{Job, Leader};
+use crate::election::record::Receipts;
+use crate::jobs::job::{Job, Leader, Standing};
 use crate::jobs::schedule::Schedule;
 
 /// A midnight in UTC, and a multiple of every period here, in seconds.
@@ -26,10 +28,6 @@ const FOREVER: i64 = i64::MAX / 4;
 
 fn millis(time: i64) -> Duration {
     Duration::from_millis(time.try_into().expect("not negative"))
-}
-
-fn id(host: usize) -> NodeId {
-    NodeId::new(SocketAddr::from(([10, 0, 0, host as u8], 7946)), 1)
 }
 
 struct Random(SplitMix64);
@@ -107,6 +105,7 @@ struct Host {
     /// When the current run of each job ends.
     ends: BTreeMap<u64, i64>,
     left_at: i64,
+    receipts: Receipts,
 }
 
 struct Cluster {
@@ -145,6 +144,7 @@ impl Cluster {
                 schedule,
                 ends: BTreeMap::new(),
                 left_at: FOREVER,
+                receipts: Receipts::default(),
             }
         };
         Self {
@@ -199,25 +199,35 @@ impl Cluster {
         self.log.text().matches(text).count()
     }
 
-    fn leader(&self, host: usize) -> Leader<NodeId> {
+    fn standing(&self, host: usize) -> Standing {
         let known = self.now - self.hosts[host].latency;
         let index = self.handovers.iter().rposition(|(at, _)| *at <= known);
         let index = index.expect("the first leader");
         let (since, leader) = self.handovers[index];
-        if known < since + HANDOVER_DELAY || !self.has_quorum {
+        let role = if known < since + HANDOVER_DELAY || !self.has_quorum {
             Leader::None
         } else if leader != host {
-            Leader::Peer(id(leader))
+            Leader::Peer
         } else if index + 1 == self.handovers.len() {
             Leader::Me
         } else {
             // A host knows at once that it has stepped down.
             Leader::None
+        };
+
+        let mut receipts: Vec<_> = self.hosts.iter().map(|it| it.receipts.clone()).collect();
+        receipts.remove(host);
+        Standing {
+            leader: role,
+            receipts,
+            leader_receipts: self.hosts[leader].receipts.clone(),
+            is_relay: true,
+            has_successor: true,
         }
     }
 
     fn step(&mut self, number: usize) {
-        let (now, leader) = (self.now, self.leader(number));
+        let (now, standing) = (self.now, self.standing(number));
         let instant = Instant::ZERO + millis(now);
         let host = &mut self.hosts[number];
         for ((index, job), spec) in host.schedule.jobs.iter_mut().zip(&self.specs) {
@@ -225,18 +235,20 @@ impl Cluster {
                 host.ends.remove(index);
                 job.on_finished(Instant::ZERO + millis(end), (spec.fails)(number, now));
             }
-            job.update(instant, millis(now + host.offset), leader.clone());
+            job.update(instant, millis(now + host.offset), &standing);
+            job.is_confirmed = standing.leader == Leader::Me;
         }
 
         let decision = host.schedule.decide(instant);
+        host.receipts = Arc::new(host.schedule.receipts());
         for ((index, job), spec) in host.schedule.jobs.iter_mut().zip(&self.specs) {
-            if let Some(run) = job.run.as_mut().filter(|run| !run.is_taken) {
-                run.is_taken = true;
+            job.offer();
+            if let Some(tick) = job.take(instant) {
                 let end = now + spec.duration;
                 assert_eq!(host.ends.insert(*index, end), None, "two runs at a time");
                 self.records.push(Record {
                     period: spec.period,
-                    tick: run.tick as i64 - EPOCH,
+                    tick: tick as i64 - EPOCH,
                     host: number,
                     start: now,
                     end,
@@ -262,40 +274,17 @@ fn multiples(period: i64, end: i64) -> Vec<i64> {
     (period..end).step_by(period as usize).collect()
 }
 
-#[test]
-fn graceful_handovers_neither_skip_nor_repeat() {
-    for (seed, mut random) in seeds() {
-        let periods = random.sample(&[1, 2, 3, 5, 8], 1..4);
-        let specs: Vec<_> = periods
-            .iter()
-            .map(|period| {
-                every(*period).taking(random.within(0..2) * random.within(0..period * 500))
-            })
-            .collect();
-        let mut cluster = Cluster::with(specs, 8, seed, 250);
-
-        while cluster.line.len() > 1 {
-            // Often the next stop falls into the handover, or just after it.
-            let gap = random.pick(&[0..8_000, 1_900..3_000]);
-            cluster.run_until(cluster.now + random.within(gap));
-            if random.within(0..10) < 3 {
-                cluster.hosts[cluster.line[0]].schedule.step_down();
-            } else {
-                cluster.leave(cluster.line[random.pick(&[0, 0, 1])]);
-            }
-        }
-        cluster.run_until(cluster.now + 30_000);
-
-        for period in periods {
-            let ticks = cluster.ticks(period);
-            let last = *ticks.last().expect("a run");
-            assert_eq!(ticks, multiples(period, last + 1), "seed {seed}");
-            assert!((last + period + 1) * 1_000 > cluster.now, "seed {seed}");
-        }
-        let mut runs = cluster.records.iter();
-        assert!(runs.all(|run| run.end <= cluster.hosts[run.host].left_at));
-        assert_eq!(cluster.log.text(), "", "seed {seed}");
-    }
+/// Returns whether a log line says that a job has skipped `tick`.
+fn skips(line: &str, period: i64, tick: i64) -> bool {
+    let Some((_, text)) = line.split_once(&format!("job every-{period} skipped ")) else {
+        return false;
+    };
+    let words = text.split(':').next().expect("a part").split(' ');
+    let ticks: Vec<i64> = words
+        .filter_map(|word| word.parse().ok())
+        .skip_while(|it| *it < EPOCH)
+        .collect();
+    (ticks[0]..=ticks[ticks.len() - 1]).contains(&tick)
 }
 
 #[test]
@@ -351,9 +340,9 @@ fn failing_job_makes_no_other_overlap_or_lose_a_tick_in_silence() {
             let runs: Vec<_> = cluster.runs(period).collect();
             assert!(runs.is_sorted_by(|a, b| a.end <= b.start && a.tick < b.tick));
             for tick in multiples(period, 295 - period) {
-                let line = format!("job every-{period} skipped tick {}:", EPOCH + tick);
                 let has_run = runs.iter().any(|run| run.tick == tick);
-                assert!(has_run || log.contains(&line), "seed {seed}, tick {tick}");
+                let is_logged = log.lines().any(|line| skips(line, period, EPOCH + tick));
+                assert!(has_run || is_logged, "seed {seed}, tick {tick}");
             }
         }
     }
@@ -405,7 +394,7 @@ fn tick_waits_30_seconds_for_a_leader() {
         cluster.has_quorum = true;
         cluster.run_until(100_000);
         assert_eq!(cluster.ticks(60), ticks);
-        let warning = format!("skipped tick {}: there was no leader", EPOCH + 60);
+        let warning = format!("skipped tick {}: no leader", EPOCH + 60);
         assert_eq!(cluster.logged(&warning) > 0, ticks.is_empty());
     }
 }
@@ -451,10 +440,17 @@ fn jobs_that_fail_or_hang_everywhere_cause_few_elections() {
 }
 
 #[test]
-fn clock_step_causes_no_burst_and_no_long_pause() {
+fn clock_step_causes_a_burst_of_30_seconds_at_most_and_no_long_pause() {
     for (step, ticks, warning) in [
         (-3, vec![2, 4, 6], ""),
-        (9_000, vec![2, 4, 9_004, 9_006, 9_008], "skipped 4499 ticks"),
+        (
+            9_000,
+            [2, 4]
+                .into_iter()
+                .chain((8_976..9_009).step_by(2))
+                .collect(),
+            "skipped 4485 ticks",
+        ),
         (-9_000, vec![2, 4, -8_994, -8_992], "the clock went back"),
     ] {
         let mut cluster = Cluster::with([every(2)], 1, 0, 0);
@@ -505,33 +501,4 @@ fn small_step_back_does_not_repeat_a_daily_job() {
         cluster.run_until(cluster.now + 5_000);
     }
     assert_eq!(cluster.ticks(86_400), [86_400]);
-}
-
-#[test]
-fn follower_reports_a_tick_that_its_leader_may_have_lost() {
-    let (from, to) = (id(1), NodeId::new(id(1).socket_addr(), 2));
-    for (now, event, warns) in [
-        (5_000, Event::MemberDown(id(1)), true),
-        (5_000, Event::Renamed { from, to }, true),
-        (5_000, Event::MemberLeft(id(1)), false),
-        (5_000, Event::MemberDown(id(2)), false),
-        (99_000, Event::MemberDown(id(1)), false),
-    ] {
-        let (log, epoch) = (Log::begin(), EPOCH * 1_000);
-        let mut job = Job::new(
-            "job".to_owned(),
-            3_600,
-            millis(20_000),
-            millis(epoch - 1_000),
-        );
-        for time in [0, 1_000] {
-            let now = Instant::ZERO + millis(time);
-            job.update(now, millis(epoch + time), Leader::Peer(id(1)));
-        }
-        let mut schedule = Schedule::new();
-        schedule.jobs.insert(0, job);
-        schedule.on_event(Instant::ZERO + millis(now), &event);
-        let warning = format!("may have skipped ticks up to {EPOCH}");
-        assert_eq!(log.text().contains(&warning), warns, "{event:?}");
-    }
 }

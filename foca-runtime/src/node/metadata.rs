@@ -105,6 +105,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
+    /// Sends the latest change of this node's metadata to `peers`, ahead of gossip.
+    pub(crate) fn push_meta(&mut self, peers: Vec<I>) {
+        if let Some(meta) = &mut self.extension.meta {
+            meta.push(peers, &self.foca);
+        }
+    }
+
     /// Broadcasts a user event to all members. See
     /// [`Handle::send_event`](crate::Handle::send_event).
     ///

@@ -1,0 +1,147 @@
+//! The driver's part of periodic jobs: it connects the scheduler to the elections.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Instant};
+
+use crate::driver::shared::Shared;
+use crate::election::spec::ElectionSpec;
+use crate::election::state::ElectionState;
+use crate::engine::Engine;
+use crate::jobs::job::{Leader, Standing};
+use crate::{Addressable, Handle};
+
+/// Makes the scheduler's next decision. The driver calls this without the node lock, because it runs
+/// the filters of the elections.
+pub(super) fn run_scheduler<I, C, B>(shared: &Arc<Shared<I, C, B>>)
+where
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    let node = Handle::new(Arc::clone(shared));
+    let (now, wall, specs) = shared.command(|state, now| {
+        let engine = &mut state.engine;
+        engine.scheduler.due = None;
+        let specs = engine.scheduler.schedule.elections();
+        (now, engine.node.unix_time(), specs)
+    });
+
+    // The leaders are read after the clocks, so a pause cannot give an old leader a new tick.
+    let mut elections = Vec::new();
+    for spec in specs.iter().filter_map(|spec| spec.upgrade()) {
+        elections.push((read_standing(&node, &spec).unwrap_or_default(), spec));
+    }
+
+    if shared.command(|state, _| step(&mut state.engine, now, wall, &elections)) {
+        shared.jobs.change(|_| ());
+    }
+}
+
+/// Returns what an election says about its jobs, or `None` if this node is no longer a member.
+fn read_standing<I, C, B>(node: &Handle<I, C, B>, spec: &Arc<ElectionSpec<I>>) -> Option<Standing>
+where
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    let (leader, _) = node.evaluate_election(spec);
+    let (mut receipts, mut superseded, is_relay) = node.shared().command(|state, _| {
+        let view = state.engine.publisher()?.view().clone();
+        state.engine.elect(|election, _| {
+            let is_relay = election.is_relay(spec);
+            (
+                election.receipts(&view),
+                election.superseded_receipts(),
+                is_relay,
+            )
+        })
+    })?;
+
+    // Another election may have a job of the same name.
+    receipts.retain(|(member, _)| (spec.is_candidate)(member));
+    superseded.retain(|(member, _)| (spec.is_candidate)(member));
+    let has_successor = receipts.len() >= spec.quorum.max(1);
+    receipts.append(&mut superseded);
+
+    let leader_id = leader.as_ref().map(|leader| &leader.id);
+    let of_leader = receipts.iter().find(|(it, _)| Some(&it.id) == leader_id);
+    Some(Standing {
+        leader: match leader {
+            Some(leader) if leader.is_me => Leader::Me,
+            Some(_) => Leader::Peer,
+            None => Leader::None,
+        },
+        leader_receipts: of_leader.map(|it| Arc::clone(&it.1)).unwrap_or_default(),
+        receipts: receipts.into_iter().map(|it| it.1).collect(),
+        is_relay,
+        has_successor,
+    })
+}
+
+/// Advances the jobs, and carries out the decision. Returns whether to wake their tasks.
+fn step<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
+    engine: &mut Engine<I, C, B>,
+    now: Instant,
+    wall: Duration,
+    elections: &[(Standing, Arc<ElectionSpec<I>>)],
+) -> bool {
+    if engine.scheduler.schedule.has_left() {
+        return false;
+    }
+    let runs = engine.scheduler.runs();
+    engine.scheduler.awaits_quorum = false;
+    for (standing, spec) in elections {
+        for job in engine.scheduler.schedule.jobs_of(spec) {
+            job.update(now, wall, standing);
+        }
+        if standing.leader == Leader::Me {
+            confirm_quorum(engine, spec);
+        }
+    }
+    let jobs = engine.scheduler.schedule.jobs.values_mut();
+    for job in jobs.filter(|job| job.election.strong_count() == 0) {
+        job.update(now, wall, &Standing::default());
+    }
+    let decision = engine.scheduler.decide(now, wall);
+
+    // The receipts are published first, so that no peer learns of a handover without them.
+    let receipts = engine.scheduler.schedule.receipts();
+    if engine.elect(|election, _| election.set_receipts(receipts)) == Some(true) {
+        for (_, spec) in elections.iter().filter(|it| it.0.leader == Leader::Me) {
+            let recipients = engine.elect(|election, _| election.recipients(spec));
+            engine.node.push_meta(recipients.unwrap_or_default());
+        }
+    }
+    if decision.step_down {
+        engine.elect(ElectionState::step_down);
+    }
+    if decision.may_leave {
+        engine.on_jobs_finished();
+    }
+    engine.scheduler.runs() != runs
+}
+
+/// Lets the pending ticks of an election that this node leads begin, once its quorum has responded.
+fn confirm_quorum<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
+    engine: &mut Engine<I, C, B>,
+    spec: &Arc<ElectionSpec<I>>,
+) {
+    let (mut is_pending, mut is_new) = (false, false);
+    for job in engine.scheduler.schedule.jobs_of(spec) {
+        if job.backlog.pending().is_some() {
+            is_pending = true;
+            is_new |= job.needs_pings();
+        }
+    }
+    if !is_pending {
+        return;
+    }
+
+    let is_confirmed = engine.elect(|election, _| election.confirm_quorum(spec, is_new));
+    engine.scheduler.awaits_quorum |= is_confirmed != Some(true);
+    for job in engine.scheduler.schedule.jobs_of(spec) {
+        job.is_confirmed = is_confirmed == Some(true);
+    }
+}

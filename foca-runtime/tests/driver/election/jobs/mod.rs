@@ -1,0 +1,6 @@
+//! `Election::every` on real drivers.
+
+mod cluster;
+mod receipts;
+mod runs;
+mod search;
