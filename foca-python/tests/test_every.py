@@ -209,3 +209,73 @@ def test_invalid_arguments_are_rejected_at_once() -> None:
                 election.every(period, job, timeout=timeout)
     with pytest.raises(foca_cluster.EndedError, match="has left"):
         election.every(1, print, timeout=1)
+
+
+NO_DESCRIPTORS = """
+import queue, resource, socket
+runs = queue.Queue()
+with blocking.join("127.0.0.1:0", profile="local", tags={"role": "worker"}) as node:
+    election = node.election(quorum=1, role="worker")
+    for number in range(8):
+        election.every(1, lambda tick, n=number: (time.sleep(0.3), runs.put((n, tick))), timeout=60)
+    runs.get()
+
+    # The sockets take each descriptor that a job's thread gives up during its run.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (128, 128))
+    held, end = [], time.time() + 2.5
+    while time.time() < end:
+        try:
+            held.append(socket.socket())
+        except OSError:
+            time.sleep(0.01)
+    for connection in held:
+        connection.close()
+
+    missing = set(range(8))
+    while missing:
+        number, tick = runs.get(timeout=30)
+        if tick > end:
+            missing.discard(number)
+"""
+
+
+def test_jobs_outlast_a_lack_of_descriptors(python: Callable[..., Program]) -> None:
+    assert python(NO_DESCRIPTORS).wait(timeout=60) == 0
+
+
+BUSY = """
+import ctypes, queue
+runs = queue.Queue()
+with blocking.join("127.0.0.1:0", profile="local", tags={"role": "worker"}) as node:
+    node.election(quorum=1, role="worker").every(3, runs.put, timeout=1)
+    first = runs.get()
+    ctypes.PyDLL(None).sleep(5)
+    assert runs.get() == first + 3
+"""
+
+
+def test_tick_runs_late_while_a_call_holds_the_gil(python: Callable[..., Program]) -> None:
+    assert python(BUSY).wait(timeout=60) == 0
+
+
+EXIT = """
+import threading
+logging.basicConfig(level=logging.INFO, stream=sys.stdout, format="%(message)s", force=True)
+node = blocking.join("127.0.0.1:0", profile="local", tags={"role": "worker"})
+running = threading.Event()
+
+def invoices(tick):
+    running.set()
+    time.sleep(600)
+
+node.election(quorum=1, role="worker").every(1, invoices, timeout=3)
+running.wait()
+"""
+
+
+def test_log_names_the_job_that_an_exit_waits_for_and_cuts_short(
+    python: Callable[..., Program],
+) -> None:
+    log, _ = python(EXIT).communicate(timeout=60)
+    for text in ("the leader is", "leaving waits for job invoices", "invoices is still running"):
+        assert text in log
