@@ -1,7 +1,8 @@
 //! Translation of roster changes into serf's `member-*` events.
 //!
-//! A script knows a member only by its name and IP address, and may remove an entry by either. So
-//! it gets one member per name, the name's *holder*, and each holder departs before the next joins.
+//! A script knows a member only by its name and IP address, and may remove an entry by either. So a
+//! name stands for one host. Its members there are the name's *holders*, and they depart before
+//! those of another host join.
 
 #[cfg(test)]
 mod tests;
@@ -33,8 +34,8 @@ pub(crate) enum MemberChange {
 
 impl MemberChange {
     /// Returns the events that this change is under the handler's filters.
-    pub(crate) fn events(&self, handler: &Handler) -> Vec<(&'static str, &MemberView)> {
-        let mut events: Vec<(_, &MemberView)> = Vec::new();
+    pub(crate) fn events(&self, handler: &Handler) -> Vec<(&'static str, &Arc<MemberView>)> {
+        let mut events = Vec::new();
         match self {
             Self::Joined(member) => events.push((JOIN, member)),
             Self::Stayed { before, after } => {
@@ -63,8 +64,8 @@ impl MemberChange {
     }
 }
 
-/// The active members by name. A name has several while a member that has moved is not yet
-/// declared down at its old address.
+/// The active members by name. A name has several if an application uses that of its host's agent,
+/// or while a member that has moved is not yet declared down at its old address.
 #[derive(Default)]
 pub(crate) struct MemberTracker(BTreeMap<String, Vec<Arc<MemberView>>>);
 
@@ -77,8 +78,9 @@ impl MemberTracker {
         for change in roster_changes {
             for member in change.before.iter().chain(&change.after) {
                 let name = key(member);
-                let holder = self.holder(&name);
-                earlier_holders.entry(name).or_insert(holder);
+                earlier_holders
+                    .entry(name)
+                    .or_insert_with_key(|name| self.holders(name));
             }
             self.replay(change);
 
@@ -98,19 +100,18 @@ impl MemberTracker {
             }
         }
 
-        for (name, before) in earlier_holders {
-            match (before, self.holder(&name)) {
-                (Some(before), Some(after)) if is_same_entry(&before, &after) => {
+        for (name, earlier) in earlier_holders {
+            let mut later = self.holders(&name);
+            for before in earlier {
+                if let Some(index) = later.iter().position(|it| is_same_entry(&before, it)) {
+                    let after = later.remove(index);
                     changes.push(MemberChange::Stayed { before, after });
-                }
-                (before, after) => {
-                    if let Some(before) = before {
-                        let last = Arc::clone(departed.get(&before.id).unwrap_or(&before));
-                        changes.push(MemberChange::Departed { before, last });
-                    }
-                    changes.extend(after.map(MemberChange::Joined));
+                } else {
+                    let last = Arc::clone(departed.get(&before.id).unwrap_or(&before));
+                    changes.push(MemberChange::Departed { before, last });
                 }
             }
+            changes.extend(later.into_iter().map(MemberChange::Joined));
         }
         changes
     }
@@ -130,18 +131,24 @@ impl MemberTracker {
         }
     }
 
-    /// Returns this agent if it has the name, or else the member that started last. If wrong clocks
-    /// favour a crashed process, the name moves once that is declared down.
-    fn holder(&self, name: &str) -> Option<Arc<MemberView>> {
-        let members = self.0.get(name)?.iter();
-        members
+    /// Returns the members with this name on one host: that of this agent if it has the name, or
+    /// else that of the member that started last. If wrong clocks favour a crashed process, the
+    /// name moves once that is declared down.
+    pub(crate) fn holders(&self, name: &str) -> Vec<Arc<MemberView>> {
+        let members = self.0.get(name).into_iter().flatten();
+        let host = members
+            .clone()
             .max_by_key(|member| (member.is_me, member.id.generation()))
+            .map(|member| member.id.socket_addr().ip());
+        members
+            .filter(|member| Some(member.id.socket_addr().ip()) == host)
             .cloned()
+            .collect()
     }
 }
 
 /// Returns the member's name, or its address if it has none.
-fn key(member: &MemberView) -> String {
+pub(crate) fn key(member: &MemberView) -> String {
     match member.name() {
         "" => member.id.socket_addr().to_string(),
         name => name.to_owned(),

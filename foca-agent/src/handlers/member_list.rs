@@ -67,7 +67,7 @@ pub(crate) async fn run(runner: &Runner) {
         has_warned = has_warned || runner.handler.warn_about_filters(&view);
         let list = member_list(&view, runner.handler.filters.clone());
 
-        failures = if runner.run(&[("FOCA_EVENT", MEMBERS)], list).await {
+        failures = if runner.run(MEMBERS, &[("FOCA_EVENT", MEMBERS)], list).await {
             0
         } else {
             failures + 1

@@ -158,6 +158,66 @@ fn handlers_wait_only_for_earlier_events_of_their_kind() {
 }
 
 #[test]
+fn stop_lets_handlers_continue_and_logs_the_lost_runs() {
+    let cluster = TestCluster::new("handler-stop");
+    let path = |name: &str| cluster.directory.join(name);
+    let handlers = [
+        "member-join,member-leave=sleep 60",
+        "member-leave=cut -f1 >left",
+        "user:deploy=sleep 60",
+        "user:purge=cat >purged",
+        "query=: >queried; sleep 60",
+    ];
+    let mut run = command(&["run", "127.0.0.1:0", "--name=a", "--plaintext=send"]);
+    let socket = cluster.sockets.path().join("sock");
+    run.arg("--control").arg(&socket);
+    run.args(handlers.map(|it| format!("--handler={it}")));
+    run.current_dir(&cluster.directory);
+    let agent = Agent::spawn(run, path("list"));
+
+    for line in ["wait", "event deploy", "event deploy", "event purge page"] {
+        assert_eq!(cli_output(&socket, line).0, 0, "{line}");
+    }
+    assert_eq!(cli_output(&socket, "query load --timeout 2s").0, 1);
+    agent.wait_until(TIMEOUT, "the handlers are busy", || {
+        let has_events = cli(&socket, "log --type=user").1.contains("purge");
+        (has_events && path("queried").exists()).then_some(())
+    });
+    agent.signal("TERM");
+    let (code, log) = agent.wait_for_exit(TIMEOUT);
+    assert_eq!(code, Some(0), "{log}");
+
+    wait_for(&path("left"), "a\n");
+    wait_for(&path("purged"), "page\n");
+    for lost in [
+        "member-leave=sleep 60 is terminated for member-join of a,",
+        "member-leave=sleep 60 is skipped for member-leave of a,",
+        "user:deploy=sleep 60 is terminated for user:deploy,",
+        "user:deploy=sleep 60 is skipped for user:deploy,",
+        "sleep 60 is terminated for a query,",
+    ] {
+        assert_eq!(log.matches(lost).count(), 1, "{lost}: {log}");
+    }
+}
+
+#[test]
+fn stop_waits_for_a_running_members_handler() {
+    let directory = directory("members-stop");
+    let handler = "--handler=members=: >began; until [ -e may-end ]; do sleep 0.05; done; : >ended";
+    let mut run = command(&["run", "127.0.0.1:0", handler]);
+    run.current_dir(&directory);
+    let agent = Agent::spawn(run, directory.join("list"));
+    agent.wait_until(TIMEOUT, "the handler starts", || {
+        directory.join("began").exists().then_some(())
+    });
+    agent.signal("TERM");
+    agent.wait_for_text("no peers to notify");
+    fs::write(directory.join("may-end"), "").expect("a file");
+    let (code, log) = agent.wait_for_exit(TIMEOUT);
+    assert!(code == Some(0) && directory.join("ended").exists(), "{log}");
+}
+
+#[test]
 fn members_handler_is_retried_until_it_succeeds() {
     let directory = directory("members-handler");
     let (out, config) = (directory.join("out"), directory.join("agent.toml"));

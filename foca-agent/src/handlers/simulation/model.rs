@@ -1,0 +1,307 @@
+//! The checks of a journal. A message starts with the subject of the rule that is broken.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use foca_runtime_tokio::{ChangeKind, MemberView, State};
+
+use super::*;
+
+fn matches(handler: usize, member: &MemberView) -> bool {
+    let filter = HANDLERS[handler].1;
+    filter.is_none_or(|(key, value)| member.tag(key) == value)
+}
+
+fn is_departure(event: &str) -> bool {
+    [LEAVE, FAILED].contains(&event)
+}
+
+fn identify(member: &MemberView) -> Member {
+    (member.name().to_owned(), member.id.socket_addr())
+}
+
+/// The lines that are owed to the handlers, and the lists that their scripts keep.
+#[derive(Default)]
+struct Model {
+    has_namesakes: bool,
+    /// The members on the host that their name stands for.
+    holders: BTreeMap<Member, Arc<MemberView>>,
+    /// For a departure, the value has the updates during which its member was gone.
+    owed: BTreeMap<Line, BTreeSet<usize>>,
+    /// The owed lines that the log has reported as skipped.
+    skipped: BTreeSet<Line>,
+    /// For two filters, a list whose script removes by name, and one whose script removes by IP.
+    lists: [[Vec<(String, IpAddr)>; 2]; 2],
+}
+
+fn is_listed(holders: &BTreeMap<Member, Arc<MemberView>>, handler: usize, member: &Member) -> bool {
+    holders.get(member).is_some_and(|it| matches(handler, it))
+}
+
+impl Model {
+    fn owe(&mut self, handler: usize, event: &'static str, member: &Member) {
+        if subscribes(handler, event) {
+            self.owed
+                .entry((handler, event, member.clone()))
+                .or_default();
+        }
+    }
+
+    fn update(&mut self, number: usize, update: &Update) {
+        let roster: Vec<_> = update.view.roster().filter(|it| !it.is_pending()).collect();
+        let active = || roster.iter().filter(|it| it.state.is_active());
+        let mut holders = BTreeMap::new();
+        for member in active() {
+            let namesakes = active().filter(|it| it.name() == member.name());
+            let latest = namesakes.max_by_key(|it| it.id.generation()).unwrap();
+            if latest.id.socket_addr().ip() == member.id.socket_addr().ip() {
+                holders.insert(identify(member), Arc::clone(member));
+            }
+        }
+        let earlier = std::mem::replace(&mut self.holders, holders.clone());
+
+        let mut removals = Vec::new();
+        for handler in 0..HANDLERS.len() {
+            for member in earlier.keys().filter(|it| is_listed(&earlier, handler, it)) {
+                if !is_listed(&holders, handler, member) {
+                    let has_failed = roster.iter().any(|it| {
+                        identify(it) == *member && it.state == State::Down && matches(handler, it)
+                    });
+                    let event = if has_failed { FAILED } else { LEAVE };
+                    removals.push((handler, event, member.clone()));
+                    self.owed.remove(&(handler, JOIN, member.clone()));
+                    self.owed.remove(&(handler, UPDATE, member.clone()));
+                }
+            }
+            for (member, after) in holders.iter().filter(|(_, it)| matches(handler, it)) {
+                if !is_listed(&earlier, handler, member) {
+                    self.owe(handler, JOIN, member);
+                }
+                if earlier
+                    .get(member)
+                    .is_some_and(|it| it.tags() != after.tags())
+                {
+                    self.owe(handler, UPDATE, member);
+                }
+            }
+            for change in update.roster_changes(|_| true) {
+                let member = change.member();
+                if change.kind == ChangeKind::Forgotten && !member.is_me && matches(handler, member)
+                {
+                    removals.push((handler, REAP, identify(member)));
+                }
+            }
+        }
+
+        removals.retain(|(handler, event, _)| subscribes(*handler, event));
+        for (handler, event, member) in removals {
+            self.owe(handler, event, &member);
+            for other in holders
+                .keys()
+                .filter(|it| it.0 == member.0 && it.1 != member.1)
+            {
+                for handler in (0..HANDLERS.len()).filter(|it| is_listed(&holders, *it, other)) {
+                    self.owe(handler, JOIN, other);
+                }
+            }
+        }
+        for ((handler, _, member), gone) in &mut self.owed {
+            if !is_listed(&earlier, *handler, member) || !is_listed(&holders, *handler, member) {
+                gone.insert(number);
+            }
+        }
+    }
+
+    /// Excuses the lines that a warning names.
+    fn skip(&mut self, handler: usize, trigger: &str) {
+        let Some((event, names)) = trigger.split_once(" of ") else {
+            return;
+        };
+        for line @ (_, _, (name, _)) in self.owed.keys() {
+            let is_named = names.split(", ").any(|it| it == name || it == "...");
+            if (line.0, line.1) == (handler, event) && is_named {
+                self.skipped.insert(line.clone());
+            }
+        }
+    }
+
+    fn batch(&mut self, calls: &[&Call]) {
+        let order = |call: &&Call| (ORDER.iter().position(|it| *it == call.event), call.handler);
+        let order: Vec<_> = calls.iter().map(order).collect();
+        assert!(order.is_sorted_by(|a, b| a < b), "order: {order:?}");
+
+        let lines: Vec<_> = calls.iter().flat_map(|call| call.lines()).collect();
+        let mut is_split = BTreeSet::new();
+        for line @ (handler, event, member) in self.owed.keys() {
+            if is_departure(event) && !is_listed(&self.holders, *handler, member) {
+                let is_handled = lines.contains(line) || self.skipped.contains(line);
+                assert!(is_handled, "departures: {line:?} is not in the next batch");
+                let mut others = self.holders.keys().filter(|it| it.0 == member.0);
+                if others.any(|it| is_listed(&self.holders, *handler, it)) {
+                    is_split.insert(member.0.clone());
+                }
+            }
+        }
+
+        // By handler, the updates during which all its members that have returned were gone.
+        let mut together: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+        for line @ (handler, event, member) in &lines {
+            let gone = self.owed.remove(line);
+            let gone = gone.unwrap_or_else(|| panic!("lines: {line:?} is not owed"));
+            let has_returned = is_departure(event) && is_listed(&self.holders, *handler, member);
+            // The departure of a namesake takes the other lines of its name along.
+            if has_returned && !is_split.contains(&member.0) {
+                let common = together.entry(*handler).or_insert_with(|| gone.clone());
+                common.retain(|number| gone.contains(number));
+                assert!(
+                    !common.is_empty(),
+                    "returns: {lines:?} were not gone together"
+                );
+            }
+            self.edit_lists(line);
+        }
+        for line in self.owed.keys().filter(|it| !self.skipped.contains(it)) {
+            assert!(
+                !is_split.contains(&line.2.0),
+                "names: {line:?} must follow the departure"
+            );
+        }
+    }
+
+    fn edit_lists(&mut self, (handler, event, (name, addr)): &Line) {
+        let Some([by_name, by_ip]) = [0, 0, 1].get(*handler).map(|it| &mut self.lists[*it]) else {
+            return;
+        };
+        if *event == JOIN {
+            by_name.push((name.clone(), addr.ip()));
+            by_ip.push((name.clone(), addr.ip()));
+        } else if *event != UPDATE {
+            by_name.retain(|it| it.0 != *name);
+            // By now, the address of a reaped member may be another's.
+            by_ip.retain(|it| it.1 != addr.ip() || *event == REAP);
+        }
+    }
+
+    fn assert_settled(&self) {
+        assert!(
+            self.owed.is_empty(),
+            "lines: {:?} are hidden",
+            self.owed.keys()
+        );
+        for (handler, lists) in [0, 2].into_iter().zip(&self.lists) {
+            let members = self.holders.keys();
+            let mut expected: Vec<_> = members
+                .filter(|it| is_listed(&self.holders, handler, it))
+                .map(|(name, addr)| (name.clone(), addr.ip()))
+                .collect();
+            expected.dedup();
+            // With namesakes, joins repeat, and two names can share an IP address.
+            for list in lists.iter().take(if self.has_namesakes { 1 } else { 2 }) {
+                let mut list = list.clone();
+                list.sort();
+                if self.has_namesakes {
+                    list.dedup();
+                }
+                assert_eq!(list, expected, "list: of handler {handler}");
+            }
+        }
+    }
+}
+
+pub(super) fn check_member_events(journal: &[Entry], calls: &[Call], has_namesakes: bool) {
+    let mut model = Model {
+        has_namesakes,
+        ..Model::default()
+    };
+    for (number, entry) in journal.iter().enumerate() {
+        match entry {
+            Entry::Update(update) => model.update(number, update),
+            Entry::Idle => model.assert_settled(),
+            Entry::Batch => {
+                let mut batch = Vec::new();
+                for entry in &journal[number + 1..] {
+                    match entry {
+                        Entry::Batch => break,
+                        Entry::Call(index) => batch.push(&calls[*index]),
+                        Entry::Skipped(handler, trigger) => model.skip(*handler, trigger),
+                        Entry::Update(_) | Entry::Terminated(_) | Entry::Idle => {}
+                    }
+                }
+                batch.retain(|call| call.event != USER);
+                model.batch(&batch);
+            }
+            Entry::Call(_) | Entry::Skipped(..) | Entry::Terminated(_) => {}
+        }
+    }
+    for line in model.owed.keys() {
+        assert!(
+            model.skipped.contains(line),
+            "stop: {line:?} is lost without a warning"
+        );
+    }
+}
+
+/// Checks that the runs of a queue never overlap, nor do those of a handler.
+pub(super) fn check_overlaps(calls: &[Call]) {
+    for (index, call) in calls.iter().enumerate() {
+        for earlier in &calls[..index] {
+            if (earlier.event == USER) == (call.event == USER) || earlier.handler == call.handler {
+                assert!(earlier.end.unwrap() <= call.start, "order: runs overlap");
+            }
+        }
+    }
+}
+
+/// `events` has the handler and the payload of each run that user events have caused.
+pub(super) fn check_stop(
+    journal: &[Entry],
+    calls: &[Call],
+    events: &[(usize, String)],
+    stop: Instant,
+) {
+    let (total, each) = (Duration::from_secs(6), Duration::from_secs(3));
+    assert!(
+        stop.elapsed() <= total,
+        "stop: it takes {:?}",
+        stop.elapsed()
+    );
+
+    for handler in 0..HANDLERS.len() {
+        let calls: Vec<_> = calls.iter().filter(|it| it.handler == handler).collect();
+        let time = |call: &&Call| call.end.unwrap().duration_since(call.start.max(stop));
+        let used: Duration = calls.iter().map(time).sum();
+        assert!(used <= each, "stop: handler {handler} takes {used:?}");
+
+        let (mut skipped, mut skipped_events, mut terminated) = (0, 0, 0);
+        for entry in journal {
+            if let Entry::Skipped(other, trigger) = entry
+                && *other == handler
+            {
+                skipped += 1;
+                skipped_events += usize::from(trigger.starts_with(USER));
+            }
+            terminated += usize::from(matches!(entry, Entry::Terminated(it) if *it == handler));
+        }
+        let cut = calls.iter().filter(|call| call.is_cut).count();
+        assert_eq!(terminated, cut, "stop: warnings for cut runs");
+        let had_time = used < each && stop.elapsed() < total;
+        assert!(
+            !had_time || skipped + cut == 0,
+            "stop: handler {handler} had time left"
+        );
+
+        let started = calls.iter().filter(|call| call.event == USER).count();
+        let sent = events.iter().filter(|event| event.0 == handler).count();
+        assert_eq!(
+            started + skipped_events,
+            sent,
+            "stop: events are lost without a warning"
+        );
+    }
+
+    let mut events = events.iter();
+    for call in calls.iter().filter(|call| call.event == USER) {
+        let is_next = events.any(|it| it.0 == call.handler && it.1 == call.input);
+        assert!(is_next, "order: user events");
+    }
+}
