@@ -305,6 +305,37 @@ def test_no_request_is_lost(site, processes):
     check_bad_tags()
 
 
+def test_rollout_behind_a_slow_handler(site, processes):
+    """A handler that blocks the queue of membership changes does not delay the balancer."""
+    defaults = install_balancer()
+    start_haproxy(processes, defaults)
+    with open("handler.toml", "a") as config:
+        config.write('[[handler]]\non = "member-join"\nrun = "sleep 600"\ntimeout = "10m"\n')
+    start_host(processes, 2, "lb", "--config", "handler.toml")
+
+    def start_server(host):
+        tags = ["--tag", "role=web", "--tag", f"http=127.0.0.{host}:8080"]
+        return start_host(processes, host, f"web{host}", *tags, "-a", "127.0.0.2:7946")
+
+    def wait_until_used(hosts):
+        wait(f"HAProxy lists {hosts}", lambda: listed_servers() == hosts and is_reloaded())
+        wait(f"the requests go to {hosts}", lambda: site.in_use() == hosts)
+
+    agents = {host: start_server(host) for host in (3, 4, 5)}
+    wait("HAProxy lists all servers", lambda: listed_servers() == set(agents) and is_reloaded())
+    wait("a request succeeds", request)
+    threading.Thread(target=site.send_requests, daemon=True).start()
+    for host, agent in agents.items():
+        control(f"127.0.0.{host}", "tags", "drain=rollout")
+        wait_until_used(set(agents) - {host})
+        agent.terminate()
+        agent.wait()
+        start_server(host)
+        wait_until_used(set(agents))
+    assert not site.failures, site.failures
+    assert call("http://127.0.0.2:7947/v1/info")["handlers"][1]["runs"] == 0
+
+
 def worker():
     """Returns the PID of HAProxy's current worker in a list, or an empty list."""
     return re.findall(r"^Pid: (\d+)", master("@1 show info"), re.MULTILINE)
