@@ -35,6 +35,7 @@ pub mod scenario;
 #[cfg(feature = "tokio")]
 mod simulation;
 
+pub use foca_core::Instant;
 #[cfg(feature = "runtime")]
 pub use foca_sim_network::levels;
 pub use foca_sim_network::{

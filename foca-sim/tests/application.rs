@@ -1,7 +1,7 @@
 //! Tests of `Simulation`. They are a program of their own, so that they build quickly with
 //! `--cfg tokio_unstable`.
 
-use std::future::pending;
+use std::future::{pending, ready};
 use std::net::SocketAddr;
 use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex};
@@ -11,11 +11,13 @@ use foca_runtime::{Change, GoneReason, Handle};
 use foca_sim::{Link, Simulation};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
+use tokio::sync::oneshot;
 use tokio::task::{spawn_blocking, yield_now};
-use tokio::time::{Instant, interval, sleep};
+use tokio::time::{Instant, interval, sleep, timeout};
 
 const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
+const COARSE_STEP: Duration = Duration::from_millis(100);
 
 fn addr(host: u8) -> SocketAddr {
     ([10, 0, 0, host], 7946).into()
@@ -230,6 +232,121 @@ fn tasks_run_while_the_socket_is_blocked() {
 }
 
 #[test]
+fn coarse_step_delays_a_timer_by_less_than_a_step() {
+    let (mut sim, _) = two_hosts();
+    sim.set_step(COARSE_STEP);
+    let (log, events) = (log_timer(&sim, 1), sim.stats().events);
+    sim.run_for(60 * SECOND);
+
+    let times = log.take();
+    assert!(times.len() >= 300 && times.last() <= Some(&60_000));
+    for pair in times.windows(2) {
+        assert!((100..200).contains(&(pair[1] - pair[0])), "{pair:?}");
+    }
+    // The default step takes 120,000 events.
+    assert!(sim.stats().events - events < 4_000);
+}
+
+#[test]
+fn coarse_step_does_not_shorten_a_timeout() {
+    let (mut sim, [client, server]) = two_hosts();
+    sim.set_step(COARSE_STEP);
+    sim.spawn(addr(2), echo(server.clone()));
+    let queries = sim.spawn(addr(1), async move {
+        let server = server.identity();
+        for _ in 0..20 {
+            sleep(30 * MILLI).await;
+            let response = timeout(8 * MILLI, client.query(&server, "echo", b"hi", SECOND));
+            assert_eq!(response.await, Ok(Ok(b"hi".to_vec())));
+        }
+    });
+    sim.run_for(3 * SECOND);
+    assert!(queries.is_finished());
+}
+
+#[test]
+fn test_does_not_wait_for_a_coarse_step() {
+    let (mut sim, [a, b]) = two_hosts();
+    sim.set_step(60 * SECOND);
+    sim.jump_clock(&addr(1), SECOND / 3);
+    for _ in 0..20 {
+        let (sender, receiver) = oneshot::channel();
+        let (spawned, woken) = (sim.spawn(addr(1), async {}), sim.spawn(addr(2), receiver));
+        sim.run_for(MILLI);
+        assert!(spawned.is_finished());
+
+        sender.send(()).unwrap();
+        let deadline = sim.now() + 12 * MILLI;
+        let sleep_after_wake = async {
+            assert!(woken.is_finished());
+            sleep(10 * MILLI).await;
+        };
+        sim.block_on(addr(1), sleep_after_wake);
+        assert!(sim.now() <= deadline);
+    }
+
+    let departure = sim.spawn(addr(1), next_departure(a));
+    sim.run_for(MILLI);
+    b.leave();
+    sim.run_for(5 * MILLI);
+    assert!(departure.is_finished());
+}
+
+#[test]
+fn new_host_polls_a_future_at_once_at_a_coarse_step() {
+    let mut sim = one_host();
+    sim.set_step(COARSE_STEP);
+    sim.block_on(addr(1), async {});
+    assert_eq!(sim.now(), foca_sim::Instant::ZERO + MILLI);
+}
+
+#[test]
+fn crash_at_a_coarse_step_sends_nothing_more() {
+    let (mut sim, [a, b]) = two_hosts();
+    sim.set_step(COARSE_STEP);
+    let log = log_timer(&sim, 2);
+    sim.run_for(10 * SECOND + 50 * MILLI);
+    let sent = sim.stats().datagrams_sent;
+    b.leave();
+    sim.kill(&addr(2));
+    assert_eq!(sim.stats().datagrams_sent, sent);
+    assert_eq!(Arc::strong_count(&log.0), 1);
+    let reason = sim.block_on(addr(1), next_departure(a));
+    assert_eq!(reason, Some(GoneReason::Down));
+}
+
+#[test]
+fn pause_and_clock_jump_reach_the_tasks_at_a_coarse_step() {
+    let mut sim = one_host();
+    sim.set_step(COARSE_STEP);
+    let log = log_timer(&sim, 1);
+    sim.run_for(50 * MILLI);
+    sim.pause(&addr(1));
+    sim.run_for(SECOND);
+    assert!(log.take().is_empty());
+
+    sim.resume(&addr(1));
+    sim.run_for(50 * MILLI);
+    assert_eq!(log.take(), [1050]);
+
+    sim.jump_clock(&addr(1), SECOND);
+    sim.run_for(50 * MILLI);
+    assert_eq!(log.take(), [2100]);
+}
+
+#[test]
+#[should_panic(expected = "whole number of milliseconds, not 0ns")]
+fn step_of_zero_is_refused() {
+    Simulation::new(1).set_step(Duration::ZERO);
+}
+
+#[test]
+#[should_panic(expected = "whole number of milliseconds, not 1.5ms")]
+fn fractional_step_is_refused() {
+    Simulation::new(1).set_step(MILLI * 3 / 2);
+}
+
+#[test]
 fn yielding_and_blocking_take_no_virtual_time() {
     let mut sim = one_host();
     let task = sim.spawn(addr(1), async {
@@ -336,14 +453,50 @@ async fn application(node: Handle, log: Log<String>) {
     }
 }
 
+/// Has no timer of its own: a job sends events, and each member queries their sender.
+async fn application_without_timers(node: Handle, log: Log<String>) {
+    tokio::spawn(echo(node.clone()));
+    let sender = node.clone();
+    let job = move |tick| ready(sender.send_event(&tick));
+    let election = node.election(|_| true).quorum(1);
+    tokio::spawn(election.every("job", SECOND, SECOND, job));
+
+    let (me, started) = (node.identity(), Instant::now());
+    let record = |text: String| log.push(format!("{me} {:?} {text}", started.elapsed()));
+    let (mut events, mut updates) = (node.user_events::<u64>(), node.watch());
+    loop {
+        tokio::select! {
+            biased;
+            Some(event) = events.next() => {
+                record(event.value.to_string());
+                record(format!("{:?}", node.query(&event.from, "echo", b"", SECOND).await));
+            }
+            Some(update) = updates.next() => for change in &update.changes {
+                record(change.to_string());
+            },
+        }
+    }
+}
+
 /// Returns the hash of the traffic and the log of the application, after 15 random faults.
-fn run_with_faults(seed: u64) -> (u64, Vec<String>) {
+fn run_with_faults<F: Future<Output = ()> + Send + 'static>(
+    seed: u64,
+    step: Duration,
+    application: fn(Handle, Log<String>) -> F,
+) -> (u64, Vec<String>) {
     let mut sim = Simulation::new(seed);
-    sim.set_link(Link {
+    sim.set_step(step);
+    let mut link = Link {
         loss_per_million: 50_000,
         duplicate_per_million: 10_000,
         ..Link::default()
-    });
+    };
+    if seed.is_multiple_of(2) {
+        // Datagrams then arrive just when the tasks run.
+        link.latency = MILLI..=MILLI;
+    }
+    sim.set_link(link);
+
     let log = Log::default();
     let restart = |sim: &mut Simulation, host| {
         sim.kill(&addr(host));
@@ -353,18 +506,21 @@ fn run_with_faults(seed: u64) -> (u64, Vec<String>) {
     for host in 1..=4 {
         restart(&mut sim, host);
     }
+    sim.run_for(5 * SECOND);
 
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     for _ in 0..15 {
         let host = 1 + (rng.next_u32() % 4) as u8;
         let at = addr(host);
-        match rng.next_u32() % 7 {
+        match rng.next_u32() % 9 {
             0 => restart(&mut sim, host),
             1 => sim.pause(&at),
             2 => sim.resume(&at),
             3 => sim.partition(move |from, to| *from == at || *to == at),
             4 => sim.heal(),
             5 => sim.jump_clock(&at, SECOND / 3),
+            6 => sim.block(&at),
+            7 => sim.unblock(&at),
             _ => sim.slow(&at, 3 * MILLI),
         }
         sim.run_for(Duration::from_micros(rng.next_u64() % 2_000_000));
@@ -374,8 +530,25 @@ fn run_with_faults(seed: u64) -> (u64, Vec<String>) {
 
 #[test]
 fn same_seed_gives_the_same_run() {
-    let runs = [1, 2, 3].map(run_with_faults);
-    assert_eq!(runs, [1, 2, 3].map(run_with_faults));
-    assert_ne!(runs[0], runs[1]);
-    assert!(runs.iter().all(|(_, log)| log.len() > 100));
+    for step in [MILLI, COARSE_STEP] {
+        let run = |seed| run_with_faults(seed, step, application);
+        let runs = [1, 2, 3].map(run);
+        assert_eq!(runs, [1, 2, 3].map(run));
+        assert_ne!(runs[0], runs[1]);
+        assert!(runs.iter().all(|(_, log)| log.len() > 100));
+    }
+}
+
+#[test]
+fn step_affects_only_the_timers_of_the_application() {
+    let seeds = std::env::var("FOCA_SEEDS").map_or(4, |n| n.parse().expect("a number"));
+    let mut responses = 0;
+    for seed in 0..seeds {
+        let run = |step| run_with_faults(seed, step, application_without_timers);
+        let exact = run(MILLI);
+        assert_eq!(run(COARSE_STEP), exact, "seed {seed}");
+        assert_eq!(run(60 * SECOND), exact, "seed {seed}");
+        responses += exact.1.iter().filter(|it| it.ends_with("Ok([])")).count();
+    }
+    assert!(responses > 0);
 }

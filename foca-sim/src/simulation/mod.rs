@@ -3,9 +3,11 @@
 mod host;
 mod panics;
 
+use std::cell::Cell;
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
 use std::pin::pin;
+use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -47,6 +49,8 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 pub struct Simulation {
     network: Network<Host>,
     rng: ChaCha8Rng,
+    /// Shared with the hosts.
+    step: Rc<Cell<Duration>>,
 }
 
 impl Simulation {
@@ -65,7 +69,27 @@ impl Simulation {
         Self {
             network: Network::new(seed),
             rng: ChaCha8Rng::seed_from_u64(seed),
+            step: Rc::new(Cell::new(TICK)),
         }
+    }
+
+    /// Lets tokio's timers fire up to `step` late on all hosts, which makes long tests faster. The
+    /// default is a millisecond, with which they are exact.
+    ///
+    /// The network and the nodes keep their exact times. A task that is woken by its node, by
+    /// another task on its host, or by the test between two runs does not wait for the step.
+    ///
+    /// # Panics
+    ///
+    /// Panics unless `step` is a positive, whole number of milliseconds.
+    #[doc(alias("tick_duration"))]
+    #[track_caller]
+    pub fn set_step(&mut self, step: Duration) {
+        assert!(
+            !step.is_zero() && step.subsec_nanos().is_multiple_of(1_000_000),
+            "the step must be a positive, whole number of milliseconds, not {step:?}"
+        );
+        self.step.set(step);
     }
 
     /// Starts a host at `addr`, or restarts one that has crashed, and returns its node's handle.
@@ -92,7 +116,7 @@ impl Simulation {
         let driver = DriverMachine::start(configure(config), now)?;
 
         let node = driver.handle().clone();
-        let host = Host::new(driver, now, self.rng.next_u64());
+        let host = Host::new(driver, now, Rc::clone(&self.step), self.rng.next_u64());
         self.network.insert(addr, host);
         Ok(node)
     }
@@ -124,7 +148,11 @@ impl Simulation {
     pub fn block_on<F: Future>(&mut self, addr: SocketAddr, future: F) -> F::Output {
         let mut future = pin!(future);
         let deadline = self.network.now() + WAIT_MAX;
+        self.wake_all();
         while self.network.now() < deadline {
+            // The future is no task, so its host ticks every millisecond, whatever the step.
+            self.network.run_for(Duration::ZERO);
+            self.wake(addr);
             self.network.run_for(TICK);
             let poll = |host: &mut Host, now| host.poll(now, future.as_mut());
             match self.network.with(&addr, poll) {
@@ -134,6 +162,28 @@ impl Simulation {
             }
         }
         panic!("the future on {addr} is still pending after {WAIT_MAX:?} of virtual time");
+    }
+
+    /// Makes all hosts tick within a millisecond, because the test may have spawned a task, woken
+    /// one, or called a handle.
+    fn wake_all(&mut self) {
+        let addrs: Vec<_> = self.network.machines().map(|(addr, _)| *addr).collect();
+        for addr in addrs {
+            self.wake(addr);
+        }
+    }
+
+    fn wake(&mut self, addr: SocketAddr) {
+        let now = self.network.now() + self.network.clock_ahead(&addr);
+        if self
+            .network
+            .machine(&addr)
+            .is_some_and(|host| host.wake_after(now))
+        {
+            // This only makes the network read the new deadline. `with` would also send, perhaps
+            // just before the test crashes the host or cuts it off.
+            self.network.jump_clock(&addr, Duration::ZERO);
+        }
     }
 }
 
@@ -147,6 +197,8 @@ impl Deref for Simulation {
 
 impl DerefMut for Simulation {
     fn deref_mut(&mut self) -> &mut Network<Host> {
+        // Every run starts here.
+        self.wake_all();
         &mut self.network
     }
 }
