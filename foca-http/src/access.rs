@@ -1,6 +1,6 @@
 //! Access control: which clients may read members, tags and events.
 //!
-//! An address on loopback does not prove that a request is local. A malicious site can point its
+//! A local address does not prove that a request is local. A malicious site can point its
 //! own domain at that address, so that its scripts can read the responses in a visitor's browser
 //! (DNS rebinding). Such requests carry that domain in the `Host` header.
 
@@ -17,7 +17,8 @@ use crate::Problem;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Client {
     Unix,
-    Loopback,
+    /// On loopback, or from the one address that the server listens on.
+    Local,
     Remote,
 }
 
@@ -56,7 +57,7 @@ pub(crate) fn authorize(
     if client == Client::Unix || is_public && host_check.is_none() {
         return Ok(Access::Full);
     }
-    let is_admitted = is_public || client == Client::Loopback;
+    let is_admitted = is_public || client == Client::Local;
     let names = host_check.map_or(&[][..], |check| &check.names);
     if has_known_host(&request.headers, names) {
         return Ok(if is_admitted {
@@ -81,9 +82,10 @@ pub(crate) fn authorize(
 
 /// Returns the error for a client that needs [`Access::Full`].
 pub(crate) fn forbidden() -> Problem {
-    let message = "only local clients can read members, tags and events. Connect to 127.0.0.1 on \
-        the member's host, for example through `ssh -L` or `kubectl port-forward`. To allow every \
-        client that reaches this port, run the agent with `--http-access public`, or call \
+    let message = "only local clients can read members, tags and events. Connect from the \
+        member's host, for example through `ssh -L` or `kubectl port-forward`: to the address that \
+        the server listens on, or to 127.0.0.1 if it listens on all. To allow every client that \
+        reaches this port, run the agent with `--http-access public`, or call \
         `StatusService::with_public_access` in an application";
     Problem::new(StatusCode::FORBIDDEN, "local_only", message)
 }
@@ -118,17 +120,23 @@ fn is_known(host: &HeaderValue, names: &[String]) -> bool {
     let Ok(host) = host.to_str() else {
         return false;
     };
-    let is_port = |port: &str| port.bytes().all(|byte| byte.is_ascii_digit());
-    let name = match host.rsplit_once(':') {
-        Some((name, port)) if is_port(port) => name,
-        _ => host,
-    };
+    let name = without_port(host);
     let ip = name
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'));
     ip.unwrap_or(name).parse::<IpAddr>().is_ok()
         || name.eq_ignore_ascii_case("localhost")
-        || names.iter().any(|known| known.eq_ignore_ascii_case(name))
+        || names
+            .iter()
+            .any(|known| without_port(known).eq_ignore_ascii_case(name))
+}
+
+/// The port does not matter for DNS rebinding, and a tunnel or a container's mapping changes it.
+fn without_port(host: &str) -> &str {
+    match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
+        _ => host,
+    }
 }
 
 #[cfg(test)]
@@ -152,28 +160,20 @@ mod tests {
     }
 
     fn is_allowed(bound: &str, path: &str, host: &str) -> bool {
-        let request = request(Some(Client::Loopback), path, host);
+        let request = request(Some(Client::Local), path, host);
         authorize(&request, Some(&host_check(bound)), false).is_ok()
     }
 
     #[test]
     fn full_access_needs_a_local_client_or_the_opt_in() {
-        use Client::{Loopback, Remote, Unix};
+        use Client::{Local, Remote, Unix};
 
         // The columns are for the default, a host check, the opt-in, and both.
         for (client, host, expected) in [
             (Some(Unix), "evil.example", [FULL; 4]),
-            (Some(Loopback), "localhost", [FULL; 4]),
-            (
-                Some(Loopback),
-                "db1.internal",
-                [MONITORING, FULL, FULL, FULL],
-            ),
-            (
-                Some(Loopback),
-                "evil.example",
-                [MONITORING, None, FULL, None],
-            ),
+            (Some(Local), "localhost", [FULL; 4]),
+            (Some(Local), "db1.internal", [MONITORING, FULL, FULL, FULL]),
+            (Some(Local), "evil.example", [MONITORING, None, FULL, None]),
             (
                 Some(Remote),
                 "localhost",
@@ -205,6 +205,20 @@ mod tests {
         let request = request(Some(Client::Remote), "/v1/targets", "evil.example");
         let access = authorize(&request, Some(&host_check("0.0.0.0:1")), true);
         assert_eq!(access.ok(), MONITORING);
+    }
+
+    #[test]
+    fn port_of_a_listed_name_is_ignored() {
+        let names = ["db1.internal:7947".to_owned()];
+        for (host, expected) in [
+            ("db1.internal:7947", true),
+            ("db1.internal:80", true),
+            ("db1.internal", true),
+            ("db2.internal:7947", false),
+        ] {
+            let header = HeaderValue::from_static(host);
+            assert_eq!(is_known(&header, &names), expected, "{host}");
+        }
     }
 
     #[test]
