@@ -5,6 +5,7 @@ use std::path::Path;
 use argon2::{Algorithm, Argon2, Params, Version};
 use foca_runtime_tokio::Secret;
 use foca_runtime_tokio::crypto::ClusterTag;
+use foca_runtime_tokio::error::SecretError;
 use tracing::warn;
 
 use crate::Failure;
@@ -53,17 +54,19 @@ fn to_keys(secret: &Secret, cluster: ClusterTag) -> Result<(String, Vec<usize>),
             return Err(format!("line {number} is too short to have been in use"));
         }
 
-        if Secret::from(line).keys(cluster).is_ok() {
-            text += line;
-        } else if is_damaged_key(line) {
-            return Err(format!(
-                "line {number} is a damaged key, which no cluster has accepted: it must have exactly \
-                 64 hexadecimal digits, and nothing else"
-            ));
-        } else {
-            let key = derive_key(line, cluster).map_err(|error| error.to_string())?;
-            text.extend(key.map(|byte| format!("{byte:02x}")));
-            passphrases.push(number);
+        match Secret::from(line).keys(cluster) {
+            Ok(_) => text += line,
+            Err(SecretError::ExtraText { .. }) => {
+                return Err(SecretError::ExtraText { line: number }.to_string());
+            }
+            Err(SecretError::DamagedKey { .. }) => {
+                return Err(SecretError::DamagedKey { line: number }.to_string());
+            }
+            Err(_) => {
+                let key = derive_key(line, cluster).map_err(|error| error.to_string())?;
+                text.extend(key.map(|byte| format!("{byte:02x}")));
+                passphrases.push(number);
+            }
         }
         text.push('\n');
     }
@@ -77,13 +80,6 @@ fn is_pem_header(line: &str) -> bool {
     line.starts_with("----")
         && (label.starts_with("BEGIN ") || label.starts_with("END "))
         && !label.contains("--")
-}
-
-/// Returns whether `line` is almost a key, or contains one.
-fn is_damaged_key(line: &str) -> bool {
-    let digits = line.chars().filter(char::is_ascii_hexdigit).count();
-    let mut runs = line.split(|char: char| !char.is_ascii_hexdigit());
-    digits >= 40 && digits * 10 >= line.len() * 9 || runs.any(|run| run.len() >= 64)
 }
 
 fn derive_key(passphrase: &str, ClusterTag(tag): ClusterTag) -> argon2::Result<[u8; 32]> {
@@ -137,11 +133,11 @@ mod tests {
                 "line 2 is a PEM",
             ),
             ("elevenchars", "line 1 is too short"),
-            (&KEY[1..], "line 1 is a damaged key"),
-            (&KEY.replace('f', "g"), "line 1 is a damaged key"),
+            (&KEY[1..], "line 1 is not a key, but resembles"),
+            (&KEY.replace('f', "g"), "line 1 is not a key, but resembles"),
             (
-                &format!("{KEY} # the key of production"),
-                "line 1 is a damaged key",
+                &format!("{PASSPHRASE}\n{KEY} # the key of production"),
+                "line 2 is not a key, but contains",
             ),
         ] {
             let error = convert(text).unwrap_err();

@@ -27,6 +27,16 @@ pub enum SecretError {
     Randomness,
     /// The protocol configuration does not support encryption.
     Config(ConfigError),
+    /// A line of the secret has other text around a key, such as quotes or a comment.
+    ExtraText {
+        /// The number of the line, starting at 1.
+        line: usize,
+    },
+    /// A line of the secret is almost a key, but has too few, too many or wrong digits.
+    DamagedKey {
+        /// The number of the line, starting at 1.
+        line: usize,
+    },
 }
 
 impl fmt::Display for SecretError {
@@ -38,6 +48,18 @@ impl fmt::Display for SecretError {
                  with `foca-agent secret FILE`, and start comments with #. If a cluster already runs \
                  with this line, it is a passphrase, even if it is a title: get its key with \
                  `foca-agent secret --convert FILE --cluster NAME`, where FILE can be /dev/stdin"
+            ),
+            Self::ExtraText { line } => write!(
+                f,
+                "line {line} is not a key, but contains one: remove everything around its 64 \
+                 hexadecimal digits, such as quotes, `FOCA_SECRET=` or a comment. Each key and \
+                 each comment needs a line of its own"
+            ),
+            Self::DamagedKey { line } => write!(
+                f,
+                "line {line} is not a key, but resembles one: a key has exactly 64 hexadecimal \
+                 digits, and nothing else. Copy it again from a running member, or for a new \
+                 cluster create one with `foca-agent secret FILE`"
             ),
             Self::Keys(KeysError::None) => f.write_str("there is no secret in it"),
             Self::Keys(KeysError::Twice(_)) => f.write_str("two lines have the same secret"),
