@@ -13,6 +13,7 @@ pub(crate) static FILE_WRITES_DELAYED: Counter = Counter::new();
 pub(crate) static JOINS_REFUSED: Counter = Counter::new();
 pub(crate) static LOG_LINES_DROPPED: Counter = Counter::new();
 pub(crate) static SRV_TARGETS_SKIPPED: Counter = Counter::new();
+pub(crate) static STATE_MEMBERS_OMITTED: Counter = Counter::new();
 pub(crate) static STATE_TAGS_OMITTED: Counter = Counter::new();
 
 /// Renders the counters and faults in the Prometheus text format.
@@ -40,9 +41,14 @@ pub(crate) fn render() -> String {
             "SRV targets skipped because a lookup reached its limit on targets or time.",
         ),
         (
+            &STATE_MEMBERS_OMITTED,
+            "foca_state_members_omitted_total",
+            "Times that the state file omitted a departed member because its list was full.",
+        ),
+        (
             &STATE_TAGS_OMITTED,
             "foca_state_tags_omitted_total",
-            "Times that the state file omitted the tags of an active peer because of their size.",
+            "Times that the state file omitted the tags of a peer because of their size.",
         ),
     ] {
         writer.describe(name, MetricKind::Counter, help);

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::client::{TestCluster, cli, cli_output};
-use crate::support::harness::{TIMEOUT, command, directory, run_to_completion};
+use crate::support::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
 
 #[test]
 fn tags_are_acknowledged_only_once_they_are_saved() {
@@ -117,6 +117,49 @@ fn active_peer_stays_saved_across_restarts_until_it_is_forgotten() {
             (&Value::Null, &json!([]))
         );
     }
+}
+
+#[test]
+fn member_that_left_fails_the_key_check_until_it_returns_or_is_forgotten() {
+    let cluster = TestCluster::new("saved-left");
+    let path = cluster.directory.join("state");
+    let start = || cluster.start("db1", &["--state", path.to_str().expect("UTF-8")]);
+    let stop = |agent: Agent| {
+        agent.signal("TERM");
+        assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
+    };
+    let saved =
+        || serde_json::from_slice::<Value>(&fs::read(&path).expect("a file")).expect("JSON");
+
+    let (agent, _) = start();
+    for name in ["db2", "db3"] {
+        let (peer, _) = cluster.start(name, &["-a", &agent.addr.to_string()]);
+        agent.wait_for_line(&format!("member up {} ({name})", peer.addr));
+        let line = format!("member left {} ({name})", peer.addr);
+        stop(peer);
+        agent.wait_for_line(&line);
+    }
+    stop(agent);
+    let left = saved()["left"].clone();
+    assert_eq!(left.as_array().map(Vec::len), Some(2), "{left}");
+    assert_eq!(saved()["down"], json!([]));
+
+    let (agent, socket) = start();
+    let (code, _, error) = cli_output(&socket, "keys");
+    assert!(code == 1 && error.contains(" as left"), "{error}");
+    assert!(!cli(&socket, "log").1.contains("left"));
+    assert_eq!(cli_output(&socket, "forget db2").0, 0);
+    stop(agent);
+    assert_eq!(saved()["left"][0]["tags"]["name"], "db3");
+    assert_eq!(saved()["left"][1], Value::Null);
+
+    // It returns at another address.
+    let (agent, socket) = start();
+    let (peer, _) = cluster.start("db3", &["-a", &agent.addr.to_string()]);
+    agent.wait_for_line(&format!("member up {} (db3)", peer.addr));
+    assert!(!cli_output(&socket, "keys").2.contains(" as left"));
+    stop(agent);
+    assert_eq!(saved()["left"], Value::Null);
 }
 
 #[test]
