@@ -42,6 +42,46 @@ fn planned_stop_waits_for_the_whole_service_only_while_the_host_leads() {
 }
 
 #[test]
+fn stop_that_hangs_says_what_it_waits_for_and_the_recipe_avoids_it() {
+    if !can_track_services() {
+        return;
+    }
+    let page = include_str!("../../../../../docs/RECIPES.md");
+    let (_, rest) = page
+        .split_once("#!/bin/sh\n# /srv/app/start")
+        .expect("the script");
+    let (recipe, _) = rest.split_once("```").expect("a closing fence");
+    let worker = "sh -c 'echo started; until [ -e done ]; do sleep 0.1; done'";
+    let recipe = format!("trap : TERM #{recipe}").replace("/srv/app/worker", worker);
+    let scripts = [&recipe, &recipe.replace("exec ", ""), START_SCRIPT];
+
+    let wrappers = scripts.map(|script| Wrapper::start(ALONE, script));
+    let signalled_at = wrappers.each_ref().map(|wrapper| {
+        wrapper.wait_for("started");
+        let now = Instant::now();
+        wrapper.signal("TERM");
+        now
+    });
+    let [with_exec, with_trap, without_trap] = wrappers;
+    let (code, log) = with_exec.finish();
+    assert!(
+        code == Some(143) && !log.contains("still stopping"),
+        "{log}"
+    );
+
+    // Without a trap, the script has exited and its worker has had a signal.
+    for (wrapper, suggests_exec) in [(with_trap, true), (without_trap, false)] {
+        let line = wrapper.wait_for("still stopping");
+        assert!(signalled_at[1].elapsed() >= Duration::from_secs(10));
+        assert!(line.contains(" \"sh\""), "{line}");
+        assert_eq!(line.contains("`exec`"), suggests_exec, "{line}");
+        fs::write(wrapper.directory.path().join("done"), "").expect("a file");
+        let (_, log) = wrapper.finish();
+        assert_eq!(log.matches("still stopping").count(), 1, "{log}");
+    }
+}
+
+#[test]
 fn service_of_a_killed_wrapper_gets_one_sigterm_and_then_sigkill() {
     if !can_track_services() {
         return;
