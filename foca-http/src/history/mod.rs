@@ -2,9 +2,9 @@
 
 pub(crate) mod recorder;
 pub(crate) mod state_events;
-mod user_event;
+pub(crate) mod user_event;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque, vec_deque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -14,10 +14,11 @@ use serde::{Serialize, Serializer};
 use crate::Filter;
 use user_event::UserEventRecord;
 
-/// Maximum number of history entries. The oldest are evicted first.
+/// Maximum number of user events in the history, and of other entries. Each class has its own
+/// limits, so that a flood of user events evicts no failure. The oldest are evicted first.
 const ENTRIES_MAX: usize = 4_096;
 
-/// Maximum total size of the history entries. The oldest are evicted first.
+/// Maximum total size of the entries of each class.
 const BYTES_MAX: usize = 1_048_576;
 
 /// Maximum size of the tags stored with one entry. Tags that do not fit are omitted.
@@ -34,8 +35,12 @@ pub(crate) struct History {
 /// The mutable state of the history: its entries and the clients that wait for more.
 #[derive(Default)]
 pub(crate) struct Log {
-    entries: VecDeque<Entry>,
-    bytes: usize,
+    /// The entries with their sequence numbers. Evicted user events leave gaps between them.
+    entries: VecDeque<(u64, Entry)>,
+    user_events: Usage,
+    others: Usage,
+    /// The sequence number of the latest evicted entry that was not a user event, or 0.
+    last_other_evicted: u64,
     /// Total number of entries ever added, which is also the sequence number of the newest.
     pub(crate) written: u64,
     /// Incremented periodically to make each event stream send a keep-alive.
@@ -46,6 +51,13 @@ pub(crate) struct Log {
     /// Wakers of the event streams that wait for the history to change. Wakers run arbitrary code,
     /// so they are woken and dropped outside the lock.
     pub(crate) waiting: BTreeMap<u64, Waker>,
+}
+
+/// The share of the history that one class of entries takes.
+#[derive(Default)]
+struct Usage {
+    entries: usize,
+    bytes: usize,
 }
 
 /// A timestamped event and the member that it concerns.
@@ -74,7 +86,12 @@ pub(crate) enum EventKind {
     /// The local process stalled.
     Stalled { seconds: u64 },
     /// The recorder or a client has missed events. `missing` is their number, if that is known.
-    Lost { missing: Option<u64> },
+    /// `only` is their type, if no event of another type is among them.
+    Lost {
+        missing: Option<u64>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        only: Option<&'static str>,
+    },
     /// An event of [`EventSink`](state_events::EventSink), such as `up`.
     #[serde(untagged)]
     State { event: &'static str },
@@ -154,10 +171,11 @@ impl Serialize for Tags {
 
 impl Entry {
     /// Returns an entry that reports a gap in the history.
-    pub(crate) fn lost(missing: Option<u64>) -> Self {
+    pub(crate) fn lost(missing: Option<u64>, has_only_user_events: bool) -> Self {
+        let only = has_only_user_events.then_some("user");
         Self {
             time: unix_seconds(SystemTime::now()),
-            kind: EventKind::Lost { missing },
+            kind: EventKind::Lost { missing, only },
             member: None,
         }
     }
@@ -173,6 +191,14 @@ impl Entry {
         // A gap may hide the events of any member.
         let member = self.member.as_ref();
         member.is_none_or(|member| Filter::all_accept(filters, |key| member.tag(key)))
+    }
+
+    /// Returns whether this is a user event, or stands for lost ones.
+    const fn is_user(&self) -> bool {
+        matches!(
+            self.kind,
+            EventKind::User(_) | EventKind::Lost { only: Some(_), .. }
+        )
     }
 
     fn bytes(&self) -> usize {
@@ -191,19 +217,28 @@ impl Entry {
 }
 
 impl Log {
-    /// Returns the sequence number of the oldest entry, or of the next one if the log is empty.
-    pub(crate) fn first(&self) -> u64 {
-        self.written + 1 - self.entries.len() as u64
+    /// Iterates over the entries from the sequence number `start` on, with their numbers.
+    pub(crate) fn entries_from(&self, start: u64) -> vec_deque::Iter<'_, (u64, Entry)> {
+        let index = self.entries.partition_point(|(number, _)| *number < start);
+        self.entries.range(index..)
     }
 
-    pub(crate) fn get(&self, number: u64) -> Option<&Entry> {
-        self.entries.get(number.checked_sub(self.first())? as usize)
+    /// Returns how many entries from the sequence number `start` on have been evicted.
+    pub(crate) fn evicted_from(&self, start: u64) -> u64 {
+        self.written + 1 - start - self.entries_from(start).len() as u64
     }
 
-    /// Returns the sequence number of the first entry at or after `time`, or of the next entry if
-    /// there is none.
+    /// Returns an entry that reports the evictions from the sequence number `start` on.
+    pub(crate) fn lost_from(&self, start: u64, missing: Option<u64>) -> Entry {
+        Entry::lost(missing, self.last_other_evicted < start)
+    }
+
+    /// Returns the sequence number that follows the last entry before `time`.
     pub(crate) fn since(&self, time: f64) -> u64 {
-        self.first() + self.entries.partition_point(|entry| entry.time < time) as u64
+        let earlier = self.entries.partition_point(|(_, entry)| entry.time < time);
+        earlier
+            .checked_sub(1)
+            .map_or(1, |last| self.entries[last].0 + 1)
     }
 
     /// Allocates a key under which a new reader can register its waker.
@@ -213,15 +248,43 @@ impl Log {
     }
 
     fn add(&mut self, entry: Entry) {
-        self.bytes += entry.bytes();
+        let is_user = entry.is_user();
         // Evict first, because one entry too many would double the capacity of the queue.
-        while (self.entries.len() == ENTRIES_MAX || self.bytes > BYTES_MAX)
-            && let Some(oldest) = self.entries.pop_front()
-        {
-            self.bytes -= oldest.bytes();
+        while !self.usage(is_user).has_room(&entry) {
+            // Other entries take the older user events with them, so that they have no gap that
+            // is later than the oldest entry.
+            let mut entries = self.entries.iter();
+            let index = entries.position(|(_, oldest)| oldest.is_user() || !is_user);
+            let Some((number, oldest)) = index.and_then(|index| self.entries.remove(index)) else {
+                break;
+            };
+            if !oldest.is_user() {
+                self.last_other_evicted = number;
+            }
+            let usage = self.usage(oldest.is_user());
+            usage.entries -= 1;
+            usage.bytes -= oldest.bytes();
         }
-        self.entries.push_back(entry);
+
+        let usage = self.usage(is_user);
+        usage.entries += 1;
+        usage.bytes += entry.bytes();
         self.written += 1;
+        self.entries.push_back((self.written, entry));
+    }
+
+    const fn usage(&mut self, is_user: bool) -> &mut Usage {
+        if is_user {
+            &mut self.user_events
+        } else {
+            &mut self.others
+        }
+    }
+}
+
+impl Usage {
+    fn has_room(&self, entry: &Entry) -> bool {
+        self.entries < ENTRIES_MAX && self.bytes + entry.bytes() <= BYTES_MAX
     }
 }
 
@@ -298,19 +361,15 @@ mod tests {
             }]);
         }
         let log = history.lock();
-        assert!((900_000..=BYTES_MAX).contains(&log.bytes), "{}", log.bytes);
-        assert_eq!(
-            log.bytes,
-            log.entries.iter().map(Entry::bytes).sum::<usize>()
-        );
+        let bytes = log.others.bytes;
+        assert!((900_000..=BYTES_MAX).contains(&bytes), "{bytes}");
+        let sizes = log.entries.iter().map(|(_, entry)| entry.bytes());
+        assert_eq!(bytes, sizes.sum::<usize>());
         assert_eq!(log.written, 5_000);
-        assert_eq!(
-            log.get(5_000)
-                .and_then(|entry| entry.member.as_ref())
-                .expect("newest entry")
-                .addr_and_name(),
-            ("10.0.0.1:4999", "")
-        );
-        assert!(log.get(log.first() - 1).is_none() && log.get(5_001).is_none());
+        let (_, newest) = log.entries_from(5_000).next().expect("newest entry");
+        let member = newest.member.as_ref().expect("a member");
+        assert_eq!(member.addr_and_name(), ("10.0.0.1:4999", ""));
+        assert_eq!(log.evicted_from(1), 5_000 - log.entries.len() as u64);
+        assert!(log.entries_from(5_001).next().is_none());
     }
 }

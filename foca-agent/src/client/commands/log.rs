@@ -147,13 +147,14 @@ fn describe(entry: &Entry) -> String {
         return format!("{line}  {user_event}").trim_end().to_owned();
     }
 
+    let lost = entry.only.as_deref().unwrap_or("earlier");
     let more = match (&entry.tags, entry.times, entry.seconds, entry.missing) {
         (Some(tags), ..) => format::tags(tags),
         (_, Some(times), ..) => format!("others suspected it {}", format::times(times)),
         (_, _, Some(seconds), _) => format!("its process was stalled for {seconds:.1} s"),
-        (.., Some(1)) => "1 earlier event".to_owned(),
-        (.., Some(missing)) => format!("{missing} earlier events"),
-        _ if entry.member.is_none() => "earlier events".to_owned(),
+        (.., Some(1)) => format!("1 {lost} event"),
+        (.., Some(missing)) => format!("{missing} {lost} events"),
+        _ if entry.member.is_none() => format!("{lost} events"),
         _ => String::new(),
     };
     if !more.is_empty() {
@@ -256,6 +257,10 @@ mod tests {
             (r#""event":"accused","times":1"#, " suspected it once"),
             (r#""event":"accused","times":2"#, " suspected it 2 times"),
             (r#""event":"lost","missing":1"#, " 1 earlier event"),
+            (
+                r#""event":"lost","missing":1,"only":"user""#,
+                " 1 user event",
+            ),
         ] {
             let line = describe(&parse(&format!(r#"{{"time":0,{fields}}}"#)).expect("valid"));
             assert!(line.ends_with(end), "{line}");
