@@ -15,7 +15,7 @@ use foca_ring::Ring;
 use crate::MemberView;
 use crate::notify::lock;
 use crate::view::ring_state::{Entry, Placement, RingState, ring_order};
-use crate::view::ring_tags::WeightWarning;
+use crate::view::ring_tags::TagWarnings;
 use crate::view::treap::{self, Tree};
 
 /// Maximum number of cached rings, applied separately to named and unnamed rings. The least
@@ -39,7 +39,7 @@ pub(crate) struct RingCache<I> {
     /// and `Sync`. Otherwise it does nothing, and each request copies the ring.
     share: fn(&mut Ring<MemberView<I>>),
     evicted: AtomicU64,
-    pub(crate) warning: WeightWarning,
+    pub(crate) warnings: TagWarnings,
 }
 
 impl<I: Identity> RingCache<I> {
@@ -49,7 +49,7 @@ impl<I: Identity> RingCache<I> {
             unnamed: Mutex::new(Vec::new()),
             share: |_| {},
             evicted: AtomicU64::new(0),
-            warning: WeightWarning::new(),
+            warnings: TagWarnings::new(),
         }
     }
 
@@ -101,7 +101,7 @@ impl<I: Identity> RingCache<I> {
 
         let state = &mut self.push_front(&mut rings, cached).state;
         (self.share)(&mut state.ring);
-        self.warning.check(state.invalid_weights, state.members());
+        self.warnings.check(state.counts, state.members());
         state.ring.clone()
     }
 
@@ -118,7 +118,7 @@ impl<I: Identity> RingCache<I> {
             let cached = self.named_ring(&mut rings, name, place);
             if is_same(&cached.trees, view) {
                 let state = &cached.state;
-                self.warning.check(state.invalid_weights, state.members());
+                self.warnings.check(state.counts, state.members());
                 return state.ring.clone();
             }
 

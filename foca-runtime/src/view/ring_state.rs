@@ -9,7 +9,7 @@ use foca_ring::{Ring, RingNode};
 use siphasher::sip::SipHasher13;
 
 use crate::MemberView;
-use crate::view::ring_tags::has_invalid_weight;
+use crate::view::ring_tags::TagCounts;
 use crate::view::treap;
 
 /// An entry of a view. It is immutable and shared between views, so its memory address identifies
@@ -40,8 +40,7 @@ pub(crate) struct RingState<I> {
     pub(crate) ring: Ring<MemberView<I>>,
     /// All members, including those that `ring` omits because another member holds their name.
     members: BTreeMap<Key, Entry<I>>,
-    /// Counted so that checking a correct ring needs no scan.
-    pub(crate) invalid_weights: usize,
+    pub(crate) counts: TagCounts,
     place: Placement<I>,
 }
 
@@ -49,9 +48,9 @@ impl<I: Identity> RingState<I> {
     /// Builds a ring from members that are in [`ring_order`].
     pub(crate) fn new(entries: &[&Entry<I>], place: Placement<I>) -> Self {
         let mut members = Vec::with_capacity(entries.len());
-        let mut invalid_weights = 0;
+        let mut counts = TagCounts::default();
         let ring = Ring::new(entries.iter().map(|entry| {
-            invalid_weights += usize::from(has_invalid_weight(entry));
+            counts.add(entry);
             let node = place(entry);
             members.push((Key::new(entry, &node), Arc::clone(entry)));
             (node, MemberView::clone(entry))
@@ -59,12 +58,12 @@ impl<I: Identity> RingState<I> {
         Self {
             ring,
             members: members.into_iter().collect(),
-            invalid_weights,
+            counts,
             place,
         }
     }
 
-    pub(crate) fn members(&self) -> impl Iterator<Item = &MemberView<I>> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = &MemberView<I>> + Clone {
         self.members.values().map(|entry| &**entry)
     }
 
@@ -82,14 +81,14 @@ impl<I: Identity> RingState<I> {
             let key = Key::new(entry, &node);
             if self.members.remove(&key).is_some() {
                 self.ring.remove(node.name());
-                self.invalid_weights -= usize::from(has_invalid_weight(entry));
+                self.counts.remove(entry);
                 changed_names.insert(key.name_hash);
             }
         }
         for entry in added {
             let key = Key::new(entry, &(self.place)(entry));
             self.members.insert(key, Arc::clone(entry));
-            self.invalid_weights += usize::from(has_invalid_weight(entry));
+            self.counts.add(entry);
             changed_names.insert(key.name_hash);
         }
 
