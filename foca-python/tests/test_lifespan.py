@@ -35,9 +35,99 @@ def test_lifespan_runs_tasks_until_shutdown(caplog: pytest.LogCaptureFixture) ->
             await node.ready()
 
     asyncio.run(main())
-    (record,) = (record for record in caplog.records if record.exc_info)
-    assert "fail" in record.message
-    assert "no disk" in str(record.exc_info)
+    # On a busy machine, the task may have been restarted.
+    records = [record for record in caplog.records if record.exc_info]
+    assert "restarts in 1 s" in records[0].message
+    assert all("no disk" in str(record.exc_info) for record in records)
+
+
+def join_alone() -> Node:
+    return foca_cluster.join("127.0.0.1:0", profile="local")
+
+
+@pytest.mark.parametrize(
+    "error", [ConnectionError, foca_cluster.EndedError, asyncio.CancelledError]
+)
+def test_task_restarts_whatever_it_raised(error: type[BaseException]) -> None:
+    runs: list[Node] = []
+
+    async def main() -> None:
+        restarted = asyncio.Event()
+
+        async def work(node: Node) -> None:
+            runs.append(node)
+            if len(runs) == 1:
+                raise error
+            restarted.set()
+
+        async with foca_cluster.lifespan(join_alone, work)(None):
+            await asyncio.wait_for(restarted.wait(), 20)
+
+    asyncio.run(main())
+    assert len(runs) == 2
+
+
+def test_task_restarts_after_an_election_on_a_node_of_its_own() -> None:
+    runs: list[Node] = []
+
+    async def main() -> None:
+        restarted = asyncio.Event()
+
+        async def work(node: Node) -> None:
+            runs.append(node)
+            if len(runs) == 1:
+                async with join_alone() as other:
+                    other.election(quorum=1, role="worker")
+                await other.ready()
+            restarted.set()
+
+        async with foca_cluster.lifespan(join_alone, work)(None):
+            await asyncio.wait_for(restarted.wait(), 20)
+
+    asyncio.run(main())
+    assert len(runs) == 2
+
+
+def test_task_does_not_restart_once_the_node_has_stopped(caplog: pytest.LogCaptureFixture) -> None:
+    async def main() -> None:
+        has_left = asyncio.Event()
+
+        async def work(node: Node) -> None:
+            await node.leave()
+            has_left.set()
+            await node.ready()
+
+        async with foca_cluster.lifespan(join_alone, work)(None):
+            await has_left.wait()
+            await asyncio.sleep(1.5)
+
+    asyncio.run(main())
+    assert caplog.text.count("lifespan task failed") == 1
+    assert "restarts" not in caplog.text
+
+
+def test_task_that_fails_at_shutdown_does_not_restart(caplog: pytest.LogCaptureFixture) -> None:
+    runs: list[Node] = []
+
+    async def main() -> None:
+        has_started = asyncio.Event()
+
+        async def work(node: Node) -> None:
+            node.election(quorum=1, role="worker")
+            runs.append(node)
+            has_started.set()
+            if len(runs) == 1:
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    raise RuntimeError("no cleanup")
+
+        async with foca_cluster.lifespan(join_alone, work)(None):
+            await has_started.wait()
+
+    asyncio.run(main())
+    assert len(runs) == 1
+    assert "no cleanup" in caplog.text
 
 
 @pytest.mark.parametrize("observed", [[], [{"role": "web"}]])
