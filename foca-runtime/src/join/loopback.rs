@@ -1,6 +1,6 @@
-//! The warning about a loopback address in a cluster of several hosts.
+//! Loopback addresses in a cluster of several hosts.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use foca_core::Instant;
 
@@ -60,6 +60,25 @@ impl LoopbackCheck {
 fn beyond_loopback<I: Addressable>(own: &I, addr: &I::Addr) -> Option<IpAddr> {
     let (own, addr) = (own.addr().to_socket_addr()?, addr.to_socket_addr()?);
     (is_loopback(own) && !is_loopback(addr)).then(|| addr.ip().to_canonical())
+}
+
+/// Returns whether a name that resolves to `found` means the member at `own`, although it leads to
+/// loopback. Debian gives a host's own name the address 127.0.1.1.
+///
+/// That does not hold for a member on loopback, whose peers may differ from it only in their IP
+/// addresses.
+pub(crate) fn is_own_host(own: SocketAddr, found: SocketAddr) -> bool {
+    !is_loopback(own) && is_loopback(found) && own.port() == found.port()
+}
+
+/// Translates the [own host](is_own_host) for an IPv6 member, because Debian lists it only for IPv4.
+pub(crate) fn in_family_of(own: SocketAddr, mut found: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    for addr in &mut found {
+        if own.is_ipv6() && is_own_host(own, *addr) {
+            addr.set_ip(Ipv6Addr::LOCALHOST.into());
+        }
+    }
+    found
 }
 
 pub(crate) fn is_loopback(addr: SocketAddr) -> bool {

@@ -5,7 +5,7 @@
 //! 1. **Alone.** No verified peer has reached it. [`announcer`] sends join requests in the rounds
 //!    that [`schedule`] sets, and [`resolver`] looks up the seed names for each round. The rounds
 //!    back off, and start over once at the *last call*, shortly before the join timeout (JOIN-13).
-//!    At the timeout the node is ready alone, and keeps trying.
+//!    At the timeout the node is ready if it may be the first (JOIN-15). It keeps trying.
 //! 2. **Among newcomers.** Its peers may all be joining too. It waits for the member list of an
 //!    established member, for handshakes with all seeds (JOIN-11), or for the join timeout.
 //! 3. **Agreement.** It waits until anti-entropy finds a peer with the same member list.

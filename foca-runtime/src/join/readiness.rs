@@ -75,8 +75,9 @@ impl fmt::Display for Readiness {
             Self::Isolated { seeds } => write!(
                 f,
                 "no answer from {} within the join timeout: no member runs there, DNS fails, a \
-                 firewall drops the traffic, or the secret, cluster name or transport differs. If \
-                 this member should serve alone, set `may_start_alone`",
+                 firewall drops the traffic, or the secret, cluster name or transport differs. A \
+                 headless Kubernetes service needs `publishNotReadyAddresses: true`. If this \
+                 member should serve alone, set `may_start_alone`",
                 list_seeds(seeds)
             ),
         }

@@ -35,7 +35,9 @@ fn member_that_is_no_seed_is_ready_only_with_the_cluster() {
     for _ in 0..3 {
         let (took, result) = ready(&net, &mut [&mut late]);
         let error = result.expect_err("no seed runs");
-        assert!(error.to_string().contains("`may_start_alone`"), "{error}");
+        for remedy in ["`may_start_alone`", "`publishNotReadyAddresses: true`"] {
+            assert!(error.to_string().contains(remedy), "{error}");
+        }
         assert_eq!(
             (took, error),
             (
@@ -78,7 +80,7 @@ fn seed_or_member_that_opts_out_is_ready_alone() {
 fn seed_name_makes_a_first_member_only_if_it_lists_that_member_or_none() {
     let cases = [
         (Ok(vec![]), true),
-        (Err(ErrorKind::NotFound), true),
+        (Err(ErrorKind::NotFound), false),
         (Ok(vec![Net::addr(0), Net::addr(1)]), true),
         (Ok(vec![Net::addr(0)]), false),
         (Err(ErrorKind::TimedOut), false),
@@ -105,25 +107,36 @@ fn seed_name_makes_a_first_member_only_if_it_lists_that_member_or_none() {
     }
 }
 
+/// Rule: JOIN-15
 #[test]
-fn isolation_does_not_delay_an_election() {
-    let leads_after = |may_start_alone| {
-        let net = Net::new();
-        let start = net.now();
-        let mut member = net.member_with(1, |config| {
-            config
-                .seeds([Net::addr(0)])
-                .name("a")
-                .may_start_alone(may_start_alone)
-        });
-        let election = member.handle.election(|_| true).quorum(1);
-        net.run_until(&mut [&mut member], 60 * SECOND, |_| {
-            election.leadership().is_some()
-        });
-        net.now().duration_since(start)
-    };
-    assert_eq!(leads_after(false), leads_after(true));
-    assert!(leads_after(false) < 15 * SECOND);
+fn member_leads_only_once_it_is_ready_and_then_also_alone() {
+    let net = Net::new();
+    let mut late = member(&net, 1, &[0]);
+    let election = late.handle.election(|it| it.name() == "host1").quorum(1);
+    net.run_until(&mut [&mut late], 60 * SECOND, |_| {
+        assert_eq!((election.leader(), election.leadership()), (None, None));
+        false
+    });
+
+    let mut seed = member(&net, 0, &[0]);
+    net.run(&mut [&mut late, &mut seed], 40 * SECOND);
+    assert!(election.leadership().is_some());
+
+    drop(seed);
+    net.run(&mut [&mut late], 60 * SECOND);
+    assert_eq!(late.handle.view().len(), 1);
+    assert!(late.handle.readiness().is_ready() && election.leadership().is_some());
+}
+
+#[test]
+fn member_that_may_start_alone_leads_after_the_join_timeout() {
+    let net = Net::new();
+    let mut member = net.member_with(1, |config| {
+        config.seeds([Net::addr(0)]).name("a").may_start_alone(true)
+    });
+    let election = member.handle.election(|_| true).quorum(1);
+    net.run(&mut [&mut member], 15 * SECOND);
+    assert!(election.leadership().is_some());
 }
 
 /// Returns the number of owners of a key, which both kinds of ring must agree on.

@@ -1,6 +1,7 @@
 //! Joining a cluster.
 
 mod added_seeds;
+mod cold_starts;
 mod conflict;
 mod isolated;
 mod late_seeds;

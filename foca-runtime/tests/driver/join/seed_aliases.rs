@@ -8,7 +8,7 @@ use foca_runtime::io::Instant;
 use foca_runtime::protocol::Node;
 use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec};
 
-use foca_runtime::Readiness;
+use foca_runtime::{Readiness, SeedStatus};
 
 use crate::support::log::Log;
 use crate::support::sim::{Member, Net, SimIo};
@@ -155,6 +155,60 @@ fn own_loopback_alias_is_like_the_own_address() {
         }
     }
     assert_eq!((announces, log.text()), (1, String::new()));
+}
+
+/// Rule: JOIN-15
+#[test]
+fn name_on_loopback_with_the_own_port_is_this_node() {
+    let addr = |text: &str| text.parse::<SocketAddr>().expect(text);
+    for (own, found, is_own) in [
+        ("10.0.0.1:7000", "127.0.1.1:7000", true),
+        ("[fd00::1]:7000", "[::1]:7000", true),
+        ("[fd00::1]:7000", "127.0.1.1:7000", true),
+        ("10.0.0.1:7000", "127.0.1.1:7001", false),
+        ("10.0.0.1:7000", "10.0.0.2:7000", false),
+        // Members on one host can share a port.
+        ("127.0.0.2:7000", "127.0.0.1:7000", false),
+    ] {
+        let (log, now) = (Log::begin(), Instant::ZERO);
+        let config = NodeConfig::new(NodeId::new(addr(own), 1), PostcardCodec);
+        let config = config.secret(SECRET).seed_names(["db1:7000"]);
+        let mut node = Node::new(config, now).expect("a valid configuration");
+        node.handle_timeout(now);
+        node.handle_lookup(now, "db1:7000", Ok(vec![addr(found)]));
+        while let Some(now) = node.poll_timeout()
+            && now < Instant::ZERO + 15 * SECOND
+        {
+            node.handle_timeout(now);
+            transmits(&mut node, now);
+        }
+
+        assert_eq!(node.seeds()[0].1 == SeedStatus::Local, is_own, "{found}");
+        for text in ["it resolves only to this node", "all is well"] {
+            assert_eq!(log.text().contains(text), is_own, "{}", log.text());
+        }
+    }
+}
+
+#[test]
+fn own_name_on_a_wildcard_socket_is_not_waited_for() {
+    let (log, now) = (Log::begin(), Instant::ZERO);
+    let config = NodeConfig::new(NodeId::new(Net::addr(0), 1), PostcardCodec);
+    let config = config.secret(SECRET).seed_names(["db1:7000"]);
+    let mut node = Node::new(config, now).expect("a valid configuration");
+    node.handle_timeout(now);
+    let loopback = SocketAddr::from(([127, 0, 1, 1], 7_000));
+    node.handle_lookup(now, "db1:7000", Ok(vec![loopback]));
+    for (_, datagram) in transmits(&mut node, now) {
+        let _ = node.handle_datagram(now, &datagram);
+    }
+
+    while let Some(now) = node.poll_timeout()
+        && now < Instant::ZERO + 15 * SECOND
+    {
+        node.handle_timeout(now);
+    }
+    assert_eq!(log.text(), "");
 }
 
 #[test]
