@@ -36,6 +36,7 @@ ANY = "127.0.0.1:0"
             {"addr": ANY, "retain_departed": float("nan")},
             "retain_departed must be a number of seconds",
         ),
+        ({"addr": ANY, "retain_failed": -1}, "retain_failed must be a number of seconds"),
     ],
 )
 def test_invalid_arguments_are_named(arguments: dict[str, object], words: str) -> None:

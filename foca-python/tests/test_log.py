@@ -14,7 +14,7 @@ from foca_cluster import _native
 
 seeds = [f"missing{n}.invalid:7000" for n in range(70)]
 unset = dict.fromkeys(["folder", "cluster", "secret", "plaintext", "advertise", "name", "meta"])
-unset |= dict.fromkeys(["probe_interval", "datagram_size"])
+unset |= dict.fromkeys(["probe_interval", "datagram_size", "retain_failed"])
 numbers = {"pause_tolerance": 0, "join_timeout": 5, "retain_departed": 0, "random_seed": 1}
 texts = {"addr": "127.0.0.1:0", "transport": "udp", "profile": "local"}
 node = _native.Node({"seeds": seeds, **texts, **unset, **numbers})

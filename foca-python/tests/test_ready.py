@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import time
 from collections.abc import Callable
 
 import foca_cluster
@@ -103,6 +104,21 @@ def test_departed_members_are_retained(python: Callable[..., Program]) -> None:
         assert "down" in [member.state for member in node.gone]
         assert history(changes, crashed, "forgotten") == ["forgotten"]
         assert node.gone == ()
+
+
+def test_failed_member_is_reported_for_retain_failed(python: Callable[..., Program]) -> None:
+    down = 'foca_members{state="down"} 1'
+    with join() as default, join(default.addr, retain_failed=0.1) as brief:
+        program = python("with join() as node: time.sleep(60)", default.addr)
+        for node in default, brief:
+            node.wait_for_members(3, timeout=30)
+        program.kill()
+
+        deadline = time.monotonic() + 30
+        while len(brief.members) > 2 or down in brief.prometheus() or len(default.members) > 2:
+            assert time.monotonic() < deadline
+            time.sleep(0.01)
+        assert down in default.prometheus()
 
 
 def test_prometheus_has_counters_and_members() -> None:

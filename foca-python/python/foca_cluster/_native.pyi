@@ -34,6 +34,7 @@ class Options(TypedDict):
     join_timeout: float
     may_start_alone: bool
     retain_departed: float
+    retain_failed: float | None
     random_seed: int
 
 @final
