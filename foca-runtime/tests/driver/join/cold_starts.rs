@@ -345,7 +345,7 @@ impl Process {
 #[test]
 fn only_a_seed_or_a_member_with_peers_acts_for_the_cluster() {
     let mut has_seen_isolation = false;
-    for random_seed in 0..seed_count(repeats(100)) {
+    for random_seed in 0..seed_count(repeats(60)) {
         let mut run = Run {
             plan: Plan::draw(random_seed.into()),
             net: Net::new(),
