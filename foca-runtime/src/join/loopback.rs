@@ -71,7 +71,7 @@ pub(crate) fn is_own_host(own: SocketAddr, found: SocketAddr) -> bool {
     !is_loopback(own) && is_loopback(found) && own.port() == found.port()
 }
 
-/// Translates the [own host](is_own_host) for an IPv6 member, because Debian lists it only for IPv4.
+/// Translates the [own host](is_own_host) for an IPv6 member: Debian lists it only for IPv4.
 pub(crate) fn in_family_of(own: SocketAddr, mut found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     for addr in &mut found {
         if own.is_ipv6() && is_own_host(own, *addr) {
