@@ -64,6 +64,7 @@ struct Process {
     /// Empty for an unnamed member.
     name: String,
     seeds: Vec<SocketAddr>,
+    /// Whether it has the agent's retention, rather than the default.
     retains_departed: bool,
     random_seed: u64,
 }
@@ -85,15 +86,12 @@ impl Schedule {
         if !process.name.is_empty() {
             config = config.name(&process.name);
         }
-        let retention = if process.retains_departed {
-            RETENTION
-        } else {
-            Duration::ZERO
-        };
-        config = config
-            .retain_departed(retention)
-            .retain_failed(retention)
-            .retain_left(retention);
+        if process.retains_departed {
+            config = config
+                .retain_departed(RETENTION)
+                .retain_failed(RETENTION)
+                .retain_left(RETENTION);
+        }
         DriverMachine::start(config, now).expect("a valid configuration")
     }
 
