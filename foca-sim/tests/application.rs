@@ -7,6 +7,7 @@ use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use foca_runtime::limits::LOOKUPS_MAX;
 use foca_runtime::{Change, GoneReason, Handle};
 use foca_sim::{Link, Simulation};
 use rand_chacha::ChaCha8Rng;
@@ -416,6 +417,59 @@ fn wait_on_a_missing_host_fails_the_test() {
 #[should_panic(expected = "use #[test]")]
 async fn async_test_is_refused() {
     let _sim = Simulation::new(1);
+}
+
+#[test]
+fn ticks_start_at_a_recent_midnight() {
+    // 2026-01-01 00:00 UTC.
+    const MIDNIGHT: u64 = (56 * 365 + 14) * 86_400;
+
+    let mut sim = Simulation::new(1);
+    sim.run_for(3_570 * SECOND);
+    let election = start(&mut sim, 1).election(|_| true).quorum(1);
+    let log = Log::default();
+    let ticks = log.clone();
+    let job = move |tick| {
+        ticks.push(tick);
+        ready(Ok::<(), String>(()))
+    };
+    sim.spawn(addr(1), election.every("job", 3_600 * SECOND, SECOND, job));
+    sim.run_for(29 * SECOND);
+    assert!(log.take().is_empty());
+    sim.run_for(2 * SECOND);
+    assert_eq!(log.take(), [MIDNIGHT + 3_600]);
+}
+
+#[test]
+fn same_seed_gives_the_same_run_with_seed_names() {
+    // The lookups take different amounts of real time in each run, and are more than run at once.
+    let run = |lookup_time: Duration| {
+        let mut sim = Simulation::new(1);
+        let nodes = [1, 2, 3].map(|host| {
+            let names = (0..=LOOKUPS_MAX).map(|n| format!("peer{n}:7946"));
+            let resolve = move |name: &str| {
+                std::thread::sleep(lookup_time);
+                Ok(vec![addr(name.as_bytes()[4] % 3 + 1)])
+            };
+            let node = sim.start(addr(host), |it| it.seed_names(names).resolver(resolve));
+            node.unwrap()
+        });
+        sim.run_for(12 * SECOND);
+        assert!(nodes.iter().all(|node| node.view().len() == 3));
+        sim.trace_hash()
+    };
+    assert_eq!(run(Duration::ZERO), run(10 * MILLI));
+}
+
+#[test]
+fn only_addresses_resolve_without_a_resolver() {
+    let mut sim = Simulation::new(1);
+    let local = |port| SocketAddr::from(([127, 0, 0, 1], port));
+    sim.start(local(1), |config| config).unwrap();
+    let nodes = [(2, "127.0.0.1:1"), (3, "localhost:1")]
+        .map(|(port, name)| sim.start(local(port), |it| it.seed_names([name])).unwrap());
+    sim.run_for(5 * SECOND);
+    assert_eq!(nodes.map(|node| node.view().len()), [2, 1]);
 }
 
 /// Tokio's random choice of a branch can be seeded only with `--cfg tokio_unstable`.

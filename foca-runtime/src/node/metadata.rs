@@ -204,7 +204,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     pub(crate) fn unix_time(&self) -> Duration {
-        self.rollback.unix_time(self.now)
+        self.simulated_start + self.rollback.unix_time(self.now)
     }
 
     /// Enables metadata, user events and queries, or defers that until the wire format supports

@@ -4,6 +4,7 @@ mod host;
 mod panics;
 
 use std::cell::Cell;
+use std::io;
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
 use std::pin::pin;
@@ -25,10 +26,16 @@ use host::TICK;
 /// How long [`Simulation::block_on`] waits, in virtual time.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
+/// The Unix time at the start: 2026-01-01 00:00 UTC. Like 1970-01-01 it is a Thursday, so that the
+/// start is a multiple of a week too.
+const START: Duration = Duration::from_secs(1_767_225_600);
+
 /// Runs a tokio application on simulated hosts, in virtual time.
 ///
 /// Each [`Host`] has a node and its own tokio runtime. Use it in a plain `#[test]`, as in the
 /// [example](crate#testing-an-application), which also lists the limits.
+///
+/// [`now`](Network::now) starts at zero, which is 2026-01-01 00:00 UTC for the ticks of jobs.
 ///
 /// It dereferences to a [`Network`], whose methods act on a host's node and tasks alike:
 ///
@@ -94,7 +101,8 @@ impl Simulation {
 
     /// Starts a host at `addr`, or restarts one that has crashed, and returns its node's handle.
     ///
-    /// `configure` receives a configuration that has an identity and a random seed.
+    /// `configure` receives a configuration that has an identity and a random seed. Seed names
+    /// resolve only if it sets a [`resolver`](NodeConfig::resolver), which takes no virtual time.
     ///
     /// # Errors
     ///
@@ -113,7 +121,8 @@ impl Simulation {
         let now = self.network.now();
         let id = NodeId::new(addr, 1 + now.as_micros() / 1_000);
         let config = NodeConfig::new(id, PostcardCodec).random_seed(self.rng.next_u64());
-        let driver = DriverMachine::start(configure(config), now)?;
+        let config = configure(config.resolver(resolve_without_dns)).simulated(START);
+        let driver = DriverMachine::start(config, now)?;
 
         let node = driver.handle().clone();
         let host = Host::new(driver, now, Rc::clone(&self.step), self.rng.next_u64());
@@ -185,6 +194,13 @@ impl Simulation {
             self.network.jump_clock(&addr, Duration::ZERO);
         }
     }
+}
+
+/// Replaces the system resolver, whose results are not reproducible.
+fn resolve_without_dns(name: &str) -> io::Result<Vec<SocketAddr>> {
+    let problem = "a simulation has no DNS: set a `resolver`";
+    let unknown = |_| io::Error::new(io::ErrorKind::NotFound, problem);
+    Ok(vec![name.parse().map_err(unknown)?])
 }
 
 impl Deref for Simulation {
