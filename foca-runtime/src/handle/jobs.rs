@@ -163,8 +163,8 @@ where
             if state.engine.scheduler.schedule.jobs.len() >= JOB_RECEIPTS_MAX {
                 state.stats.job_receipts_omitted += 1;
                 tracing::warn!(
-                    "with job {name}, this member has over {JOB_RECEIPTS_MAX} jobs, so a change of \
-                     leader can lose or repeat ticks: combine jobs that have the same period"
+                    "a change of leader can lose or repeat ticks of job {name}, because this member \
+                     has over {JOB_RECEIPTS_MAX} jobs: combine those that have the same period"
                 );
             }
             Some(state.engine.scheduler.add(job))

@@ -249,7 +249,7 @@ impl<I> Job<I> {
                 return;
             }
             self.backlog.on_reported();
-            self.count_skipped(span, "no leader was ready within 30 s");
+            self.count_skipped(span, "no leader is known to have begun a run within 30 s");
         }
         self.overdue_since = None;
 

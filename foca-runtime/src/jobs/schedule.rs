@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
+use crate::election::record::{JOB_RECEIPTS_MAX, Receipts};
 use crate::election::spec::ElectionSpec;
 use crate::jobs::job::{Job, Leader};
 
@@ -74,14 +75,9 @@ impl<I> Schedule<I> {
     }
 
     /// Returns the receipts for this member's record.
-    pub(crate) fn receipts(&mut self) -> BTreeMap<u32, u64> {
-        // Two elections can share a key. In one that this member only observes, the receipt is zero.
-        let mut receipts = BTreeMap::new();
-        for job in self.jobs.values_mut() {
-            let receipt = receipts.entry(job.key).or_default();
-            *receipt = job.publish().max(*receipt);
-        }
-        receipts
+    pub(crate) fn receipts(&mut self) -> Receipts {
+        let jobs = self.jobs.values_mut().take(JOB_RECEIPTS_MAX);
+        Arc::new(jobs.map(|job| (job.key, job.publish())).collect())
     }
 
     /// Asks to stop.

@@ -37,10 +37,7 @@ impl<I> Scheduler<I> {
     pub(crate) fn add(&mut self, mut job: Job<I>) -> u64 {
         // Jobs with equal names and periods are told apart by their order, which members share.
         let jobs = &mut self.schedule.jobs;
-        while jobs
-            .values()
-            .any(|other| other.key == job.key && other.election.ptr_eq(&job.election))
-        {
+        while jobs.values().any(|other| other.key == job.key) {
             job.key = job.key.wrapping_add(1);
         }
 

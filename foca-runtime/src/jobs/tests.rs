@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::Instant;
@@ -240,7 +239,7 @@ impl Cluster {
         }
 
         let decision = host.schedule.decide(instant);
-        host.receipts = Arc::new(host.schedule.receipts());
+        host.receipts = host.schedule.receipts();
         for ((index, job), spec) in host.schedule.jobs.iter_mut().zip(&self.specs) {
             job.offer();
             if let Some(tick) = job.take(instant) {

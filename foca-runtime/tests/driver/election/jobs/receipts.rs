@@ -163,9 +163,10 @@ fn receipts_of_a_peer_hold_up_a_leader_for_at_most_30_seconds() {
 fn jobs_beyond_the_limit_run_without_receipts() {
     let jobs = JOB_RECEIPTS_MAX + 5;
     let mut cluster = three(&vec![("job", 5); jobs]);
-    cluster.leave(0);
-    cluster.run(10 * SECOND);
-    (0..jobs).for_each(|job| cluster.assert_exact(job, 5));
+    cluster.kill(0);
+    cluster.run(20 * SECOND);
+    (0..JOB_RECEIPTS_MAX).for_each(|job| cluster.assert_exact(job, 5));
+    assert_eq!(cluster.ticks(jobs - 1), [1_005, 1_020, 1_025]);
     assert_eq!(cluster.node(1).driver_stats().job_receipts_omitted, 5);
     assert!(cluster.logged("has over 100 jobs") > 0);
 }
@@ -230,7 +231,7 @@ fn peer_that_completes_a_quorum_counts_after_the_handover_delay() {
     cluster.run(15 * SECOND);
     cluster.start(1);
     cluster.run(1_900 * MILLISECOND);
-    assert_eq!(cluster.ticks(0), []);
+    assert!(cluster.ticks(0).is_empty());
     cluster.run(1_100 * MILLISECOND);
     assert_eq!(cluster.ticks(0), Vec::from_iter(1_001..=1_017));
 }
