@@ -175,6 +175,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
+    /// Delivers the user events that are held back for sorting.
+    pub(crate) fn release_events(&mut self) {
+        if let Some(meta) = &mut self.extension.meta {
+            meta.release_events();
+        }
+    }
+
     /// Warns if the path to a peer was found to drop datagrams of the configured size.
     pub(crate) fn log_mtu_black_hole(&mut self) {
         if let Some(meta) = &mut self.extension.meta

@@ -201,6 +201,23 @@ fn stop_lets_handlers_continue_and_logs_the_lost_runs() {
 }
 
 #[test]
+fn event_just_before_a_stop_reaches_its_handler() {
+    let cluster = TestCluster::new("handler-last-event");
+    let socket = cluster.sockets.path().join("sock");
+    let mut run = command(&["run", "127.0.0.1:0", "--handler=user:deploy=cat >deployed"]);
+    run.arg("--control").arg(&socket);
+    run.current_dir(&cluster.directory);
+    let agent = Agent::spawn(run, cluster.directory.join("list"));
+
+    for line in ["wait", "event deploy v2"] {
+        assert_eq!(cli_output(&socket, line).0, 0, "{line}");
+    }
+    agent.signal("TERM");
+    assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
+    wait_for(&cluster.directory.join("deployed"), "v2\n");
+}
+
+#[test]
 fn stop_waits_for_a_running_members_handler() {
     let directory = directory("members-stop");
     let handler = "--handler=members=: >began; until [ -e may-end ]; do sleep 0.05; done; : >ended";
