@@ -14,7 +14,7 @@ use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
 use crate::client::schema::Entry;
 use crate::client::selector::Selector;
-use crate::peer_api::forget::{forgotten, is_copy, parse_forget_members};
+use crate::peer_api::forget::{forgotten, parse_forget_members};
 use crate::util::member_names::with_name;
 use crate::util::time::{date, seconds_rounded_up};
 
@@ -69,15 +69,12 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
 }
 
 fn is_shown(entry: &Entry, options: &LogOptions, selector: &Selector<'_>) -> bool {
-    let has_type = options.types.is_empty() || options.types.contains(&entry.event);
-    // An entry without a member reports a gap, which may hide any event.
-    let is_selected = entry
-        .member
-        .as_ref()
-        .is_none_or(|member| has_type && selector.matches_name(&member.name, &member.addr));
-
-    let name = entry.name.as_deref().unwrap_or_default();
-    is_selected && (options.client.json || !is_copy(name, &payload(entry)))
+    let has_type = |kind| options.types.is_empty() || options.types.contains(kind);
+    match &entry.member {
+        Some(member) => has_type(&entry.event) && selector.matches_name(&member.name, &member.addr),
+        // It reports a gap, which may hide any event unless it names their type.
+        None => entry.only.as_ref().is_none_or(has_type),
+    }
 }
 
 /// Says that the selectors match no event, and suggests `--type` if one of them names a type.
