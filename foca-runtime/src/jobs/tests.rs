@@ -338,7 +338,8 @@ fn failing_job_makes_no_other_overlap_or_lose_a_tick_in_silence() {
         for period in periods {
             let runs: Vec<_> = cluster.runs(period).collect();
             assert!(runs.is_sorted_by(|a, b| a.end <= b.start && a.tick < b.tick));
-            for tick in multiples(period, 295 - period) {
+            // Later ticks may still be waiting for a successor.
+            for tick in multiples(period, 265) {
                 let has_run = runs.iter().any(|run| run.tick == tick);
                 let is_logged = log.lines().any(|line| skips(line, period, EPOCH + tick));
                 assert!(has_run || is_logged, "seed {seed}, tick {tick}");

@@ -204,7 +204,8 @@ fn stop_lets_handlers_continue_and_logs_the_lost_runs() {
 fn event_just_before_a_stop_reaches_its_handler() {
     let cluster = TestCluster::new("handler-last-event");
     let socket = cluster.sockets.path().join("sock");
-    let mut run = command(&["run", "127.0.0.1:0", "--handler=user:deploy=cat >deployed"]);
+    let mut run = command(&["run", "127.0.0.1:0", "--plaintext=send"]);
+    run.arg("--handler=user:deploy=cat >deployed");
     run.arg("--control").arg(&socket);
     run.current_dir(&cluster.directory);
     let agent = Agent::spawn(run, cluster.directory.join("list"));

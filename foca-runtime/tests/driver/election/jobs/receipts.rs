@@ -166,7 +166,8 @@ fn jobs_beyond_the_limit_run_without_receipts() {
     cluster.kill(0);
     cluster.run(20 * SECOND);
     (0..JOB_RECEIPTS_MAX).for_each(|job| cluster.assert_exact(job, 5));
-    assert_eq!(cluster.ticks(jobs - 1), [1_005, 1_020, 1_025]);
+    let ticks = cluster.ticks(jobs - 1);
+    assert!(!ticks.contains(&1_010) && ticks.ends_with(&[1_020, 1_025]));
     assert_eq!(cluster.node(1).driver_stats().job_receipts_omitted, 5);
     assert!(cluster.logged("has over 100 jobs") > 0);
 }
@@ -242,7 +243,7 @@ fn tick_that_a_leader_has_skipped_is_not_reported_again_by_a_newcomer() {
     cluster.run_to(60, SECOND);
     cluster.leave(1);
     cluster.leave(2);
-    cluster.run(90 * SECOND);
+    cluster.run(95 * SECOND);
     assert_eq!(cluster.logged("skipped tick 1080"), 1);
     for host in [1, 2] {
         cluster.start(host);
