@@ -305,7 +305,7 @@ impl World {
             0 => drop(self.network.remove(&addr)),
             1 => drop(self.network.kill(&addr)),
             _ => {
-                self.command(addr, |handle| _ = handle.leave());
+                self.command(addr, |handle| handle.leave());
                 self.run_for(100).await;
                 self.network.kill(&addr);
             }
@@ -388,7 +388,7 @@ async fn simulate(seed: u64) {
     // The agent leaves, unless it stops after a failure.
     world.read_log();
     if world.dice.below(4) > 0 {
-        world.command(addr(1, 1), |handle| _ = handle.leave());
+        world.command(addr(1, 1), |handle| handle.leave());
     }
     world.network.remove(&addr(1, 1));
     world.read_update();

@@ -178,7 +178,12 @@ impl Run {
         let is_seed = addrs.contains(&Net::addr(host));
         let key = match fault {
             Fault::WrongSecret => 2 + host as u8,
-            _ => 1,
+            Fault::None
+            | Fault::Absent
+            | Fault::Crash(_)
+            | Fault::LateName(_)
+            | Fault::UnknownName
+            | Fault::LoopbackName => 1,
         };
 
         let (mut lookups, mut results) = (BTreeMap::new(), BTreeMap::new());
@@ -257,7 +262,12 @@ impl Run {
                         self.processes.remove(&host);
                     }
                     _ if elapsed == start => self.start(host, fault),
-                    _ => {}
+                    Fault::None
+                    | Fault::Crash(_)
+                    | Fault::LateName(_)
+                    | Fault::UnknownName
+                    | Fault::LoopbackName
+                    | Fault::WrongSecret => {}
                 }
             }
             self.step();
@@ -305,7 +315,12 @@ impl Process {
 
             let result = match self.fault {
                 Fault::LateName(kind) => Err(kind.into()),
-                _ => plan.resolve(host, &name),
+                Fault::None
+                | Fault::Absent
+                | Fault::Crash(_)
+                | Fault::UnknownName
+                | Fault::LoopbackName
+                | Fault::WrongSecret => plan.resolve(host, &name),
             };
             let is_own = |addr| [Net::addr(host), loopback(host)].contains(addr);
             self.is_seed |= result.iter().flatten().any(is_own);

@@ -165,7 +165,10 @@ impl Search {
         self.note(role, host);
         self.drained.retain(|other| *other != host);
         self.drained.extend((role != "worker").then_some(host));
-        self.cluster.node(host).set_tag("role", role).unwrap();
+        self.cluster
+            .node(host)
+            .set_tag("role", role)
+            .expect("a short tag");
     }
 
     /// Cuts a minority with `host` off, in one direction or both.
