@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use foca_sim::report::label;
 use foca_sim::scenario::Figure;
 use serde::Serialize;
 
@@ -71,7 +70,7 @@ impl Args {
                 .published
                 .iter()
                 .find(|figure| figure.name == ours.name);
-            let mut row = vec![label(ours.name)];
+            let mut row = vec![ours.name.to_owned()];
             row.extend(cells(Some(ours)));
             row.extend(cells(theirs));
             rows.push(row);

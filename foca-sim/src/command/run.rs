@@ -110,7 +110,7 @@ fn show(scenario: &Scenario, runs: &[Outcome], figures: &[Figure]) {
             0 => String::new(),
             missing => missing.to_string(),
         };
-        [report::label(figure.name), mean, median, p99, max, never]
+        [figure.name.to_owned(), mean, median, p99, max, never]
     }));
     print(&rows);
     print_legend(&rows);

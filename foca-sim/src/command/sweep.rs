@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use foca_sim::report::label;
 use foca_sim::scenario::{Figure, check_agents};
 use serde::Serialize;
 
@@ -139,7 +138,7 @@ fn show(columns: &[Column]) {
     }));
     let mut rows = vec![header];
     for name in names {
-        let mut row = vec![label(name)];
+        let mut row = vec![name.to_owned()];
         row.extend(columns.iter().map(|column| {
             let figure = column.figures.iter().find(|figure| figure.name == name);
             figure.map_or_else(String::new, |figure| number(figure.typical()))

@@ -138,11 +138,11 @@ pub const FIRST_DOWN: &str = "first Down after a crash, s";
 pub const ALL_INFORMED: &str = "all informed of a crash, s";
 /// Metric name: seconds from a graceful leave until no peer lists the departed member.
 #[doc(alias = "graceful leave")]
-pub const GOODBYE_HEARD: &str = "all informed of a goodbye, s";
+pub const GOODBYE_HEARD: &str = "all informed of a leave, s";
 /// Metric name: seconds from the last fault until views converge, ignoring generations.
 pub const ALL_LISTED: &str = "all listed after the last fault, s";
 /// Metric name: seconds from the last fault until views converge, including generations.
-pub const VIEWS_RIGHT: &str = "all views right after the last fault, s";
+pub const VIEWS_RIGHT: &str = "generations converged after the last fault, s";
 
 type Metric = (&'static str, fn(&Outcome) -> f64);
 
@@ -157,7 +157,7 @@ const METRICS: [Metric; 18] = [
     ("false Down: declarations by healthy members", |run| {
         run.tallies.declarations_false_by_healthy as f64
     }),
-    ("somebody wrongly held down, s", |run| {
+    ("any false Down in effect, s", |run| {
         run.tallies.wrongly_down_seconds
     }),
     ("Down of paused members: events", |run| {
@@ -169,13 +169,13 @@ const METRICS: [Metric; 18] = [
     ("Down of unreachable members: events", |run| {
         run.tallies.downs_of_unreachable as f64
     }),
-    ("Down of earlier lives: events", |run| {
+    ("Down of old generations: events", |run| {
         run.tallies.downs_of_earlier_lives as f64
     }),
-    ("Down of members that said goodbye: events", |run| {
+    ("Down of members that left: events", |run| {
         run.tallies.downs_of_departed as f64
     }),
-    ("goodbyes of earlier lives: events", |run| {
+    ("leaves of old generations: events", |run| {
         run.tallies.goodbyes_heard_late as f64
     }),
     ("suspicions of running members: events", |run| {
@@ -187,8 +187,8 @@ const METRICS: [Metric; 18] = [
     ("healthy members that changed identity", |run| {
         run.tallies.healthy_members_renewed as f64
     }),
-    ("members outside for good", |run| run.tallies.defunct as f64),
-    ("views wrong at the end, runs", |run| {
+    ("members unable to rejoin", |run| run.tallies.defunct as f64),
+    ("views diverged at the end, runs", |run| {
         f64::from(u8::from(!run.complete_at_end))
     }),
     ("messages per node and second", |run| {

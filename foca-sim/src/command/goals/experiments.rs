@@ -151,7 +151,7 @@ const BLOCKED: &[Target] = &[
         mean(runs, |run| run.tallies.downs_false_at_healthy as f64)
     }),
     info("false Downs at all members, mean", downs),
-    info("somebody wrongly held down, s, mean", wrongly_down),
+    info("any false Down in effect, s, mean", wrongly_down),
     target("identity changes, mean", 0.0, changes),
     info("bytes per node and second", bytes),
 ];
@@ -166,19 +166,21 @@ const LOSS_10: &[Target] = &[
 const LOSS_25: &[Target] = &[
     target("false declarations, mean", 1.0, declarations),
     info("false Downs, mean", downs),
-    info("somebody wrongly held down, s, mean", wrongly_down),
+    info("any false Down in effect, s, mean", wrongly_down),
     target("identity changes, mean", 0.0, changes),
     info("bytes per node and second", bytes),
 ];
 
 const PARTITION: &[Target] = &[
-    target("heal until all know all, median, s", 10.0, |runs| {
+    target("convergence after healing, median, s", 10.0, |runs| {
         listed(runs, median)
     }),
-    target("heal until all know all, longest, s", 10.0, |runs| {
+    target("convergence after healing, longest, s", 10.0, |runs| {
         listed(runs, longest)
     }),
-    info("all views right, median, s", |runs| converged(runs, median)),
+    info("generations converged, median, s", |runs| {
+        converged(runs, median)
+    }),
     target("identity changes, mean", 0.0, changes),
 ];
 
@@ -187,17 +189,17 @@ const ISOLATED_ONE: &[Target] = &[
         let renewed = runs.iter().map(|run| run.tallies.healthy_members_renewed);
         Some(renewed.max()? as f64)
     }),
-    info("heal until all know all, longest, s", |runs| {
+    info("convergence after healing, longest, s", |runs| {
         listed(runs, longest)
     }),
     info("false declarations, mean", declarations),
 ];
 
 const TOTAL_ISOLATION: &[Target] = &[
-    target("heal until all know all, median, s", 10.0, |runs| {
+    target("convergence after healing, median, s", 10.0, |runs| {
         listed(runs, median)
     }),
-    target("heal until all know all, longest, s", 10.0, |runs| {
+    target("convergence after healing, longest, s", 10.0, |runs| {
         listed(runs, longest)
     }),
 ];
@@ -208,10 +210,10 @@ const ROLLING_RESTART: &[Target] = &[
             (run.tallies.downs_of_earlier_lives + run.tallies.downs_false) as f64
         })
     }),
-    info("Downs of whoever said goodbye, mean", |runs| {
+    info("Downs of members that left, mean", |runs| {
         mean(runs, |run| run.tallies.downs_of_departed as f64)
     }),
-    info("goodbyes heard after the return, mean", |runs| {
+    info("leaves reported after the restart, mean", |runs| {
         mean(runs, |run| run.tallies.goodbyes_heard_late as f64)
     }),
 ];
@@ -226,7 +228,7 @@ const SLOW_ONE: &[&str] = &[
 
 const SLOW: &[Target] = &[
     target("false declarations, mean", 0.0, declarations),
-    target("somebody wrongly held down, s, mean", 0.0, wrongly_down),
+    target("any false Down in effect, s, mean", 0.0, wrongly_down),
     target("bytes per node and second", 100.0, bytes),
 ];
 
@@ -248,8 +250,8 @@ const STARVED: &[Target] = &[
 ];
 
 const ROLLING_CRASH_RESTART: &[Target] = &[
-    target("Downs of the present life, mean", 0.0, downs),
-    info("Downs of the earlier life after the return, mean", |runs| {
+    target("Downs of the current generation, mean", 0.0, downs),
+    info("Downs of the old generation after restart, mean", |runs| {
         mean(runs, |run| run.tallies.downs_of_earlier_lives as f64)
     }),
     target("bytes per node and second", 441.0, bytes),
@@ -282,9 +284,11 @@ const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target;
         row("newcomer knows all, median, s", knows_all_goal, |runs| {
             knows_all(runs, median)
         }),
-        target("all know all again, median, s", all_know_all_goal, |runs| {
-            listed(runs, median)
-        }),
+        target(
+            "convergence after the join, median, s",
+            all_know_all_goal,
+            |runs| listed(runs, median),
+        ),
     ]
 }
 
@@ -317,7 +321,7 @@ const fn bootstrap(factor: Option<f64>) -> [Target; 5] {
     };
 
     [
-        row("all know all, longest, s", seconds, |runs| {
+        row("convergence, longest, s", seconds, |runs| {
             converged(runs, longest)
         }),
         info("99.9 % of the pairs, longest, s", |runs| {
