@@ -109,7 +109,7 @@ fn measure() {
             let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
             let bytes = bytes.iter().sum::<f64>() / 2_000.0 / f64::from(members);
             println!(
-                "| {members} | {loss} % | {name} | {missed:.1} % | {median} | {worst} | {bytes:.0} |"
+                "| {members} | {loss} % | {name} | {missed:.2} % | {median} | {worst} | {bytes:.0} |"
             );
             assert!(
                 implementation == Implementation::Published || loss > 0 || times.len() == 2_000

@@ -23,6 +23,7 @@ impl Fleet {
         let mut config = NodeConfig::new(id, PostcardCodec)
             .random_seed(self.random_seed << 16 | u64::from(host))
             .events_max(1)
+            .receive_meta(host < AGENTS)
             .seeds([addr(seed)]);
         if host < AGENTS {
             config = config.tags([("role", "server")]);
@@ -105,13 +106,19 @@ fn restarted_seed_is_known_within_three_seconds_and_a_reboot_within_five() {
 #[test]
 #[ignore = "prints the figures of docs/PERFORMANCE.md"]
 fn measure_times() {
-    for (devices, runs) in [(50, 21), (1_000, 3)] {
-        let runs: Vec<_> = (0..runs).map(|seed| measure(devices, seed)).collect();
-        for (index, name) in ["join", "restart", "reboot"].into_iter().enumerate() {
+    let columns = [(50, 21), (1_000, 3)].map(|(devices, runs)| {
+        (0..runs)
+            .map(|seed| measure(devices, seed))
+            .collect::<Vec<_>>()
+    });
+    for (index, name) in ["join", "restart", "reboot"].into_iter().enumerate() {
+        print!("| {name} |");
+        for runs in &columns {
             let mut times: Vec<_> = runs.iter().map(|times| times[index]).collect();
             times.sort();
             let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
-            println!("{devices} devices, {name}: median {median:?}, worst {worst:?}");
+            print!(" {} ({}) |", median.as_secs_f32(), worst.as_secs_f32());
         }
+        println!();
     }
 }

@@ -90,12 +90,16 @@ fn attempts_back_off_and_end_when_the_name_drops_the_address() {
 #[test]
 #[ignore = "prints the figures of docs/PERFORMANCE.md"]
 fn measure_times() {
-    for (size, runs) in [(3, 51), (20, 11)] {
-        for away in [1, 10, 60].map(Duration::from_secs) {
+    for away in [1, 10, 60].map(Duration::from_secs) {
+        print!("| {} s |", away.as_secs());
+        for (size, runs) in [(3, 51), (20, 11)] {
             let [left, killed] = [true, false].map(|it| times_to_find(size, away, it, runs));
-            println!("{size} members, {away:?} away: left {left:?}, killed {killed:?}");
+            for [median, worst] in [left, killed] {
+                print!(" {} ({}) |", median.as_secs_f32(), worst.as_secs_f32());
+            }
             assert!(left[1] <= away + SECOND);
         }
+        println!();
     }
 }
 
@@ -136,7 +140,7 @@ fn few_members_retry_a_failed_seed_early_but_all_one_that_left() {
 }
 
 #[test]
-#[ignore = "prints the figures of docs/PERFORMANCE.md"]
+#[ignore = "long simulation, which the step `benchmarks` runs"]
 fn measure_killed_seed_that_few_members_list() {
     const SIZE: u16 = 200;
     let is_converged = |network: &Network<DriverMachine>| {
@@ -170,7 +174,7 @@ fn measure_killed_seed_that_few_members_list() {
 }
 
 #[test]
-#[ignore = "prints the figures of docs/PERFORMANCE.md"]
+#[ignore = "long simulation, which the step `benchmarks` runs"]
 fn measure_traffic() {
     const SIZE: u16 = 1_000;
     let mut network = known_members(SIZE, SIZE, 0);
