@@ -334,11 +334,35 @@ def pauses() -> Rows:
         yield [label, *(number(runs.figure(name)) for runs in columns)]
 
 
+@table(OPERATING, "| preset | for |")
+def presets() -> Rows:
+    for preset in ("lan", "fast", "wan", "local"):
+        change = (f"preset={preset}",)
+        times = [Runs(scenario, 50, 100, change) for scenario in ("killed-process", "crash")]
+        cells = [f"{number(runs.figure(INFORMED, 'median'))} s" for runs in times]
+        idle = Runs("quiet", 50, 1, change, "agent", is_slow=preset == "fast")
+        yield [KEEP, KEEP, *cells, f"{number(idle.figure(BYTES))} B/s", KEEP, KEEP]
+
+
 @table(OPERATING, "| silent hosts | median |")
 def lost_racks() -> Rows:
     for silent, nodes in [(1, 2), (12, 50), (25, 50)]:
         runs = silent_agents(silent, nodes, 40)
         yield [KEEP, *(f"{number(runs.figure(LISTED, it))} s" for it in ("median", "max"))]
+
+
+@table(OPERATING, "| median (99th percentile) |")
+def packet_loss() -> Rows:
+    for preset, period in [("lan", 1), ("wan", 5)]:
+        row = [f"`{preset}`"]
+        for loss in (10, 30, 40):
+            changes = (f"preset={preset}", f"network.link.loss_percent={loss}", "duration=900s")
+            # Members take 90 probe periods to adapt to heavy loss.
+            changes += (f"warm_up={90 * period}s",) if loss > 15 else ()
+            runs = Runs("crash", 50, 100, changes)
+            median, p99 = (number(runs.figure(INFORMED, it)) for it in ("median", "p99"))
+            row.append(f"{median} s ({p99})")
+        yield row
 
 
 @table(OPERATING, "| among 20 agents |")
