@@ -229,7 +229,7 @@ impl<I> Job<I> {
             if !replace(&mut self.is_trusting, true) {
                 info!(
                     "job {} leaves the ticks from {first} on to a leader without a usable receipt, \
-                     which may lack the job",
+                     so check that all candidates give the job one name and period",
                     self.name
                 );
             }

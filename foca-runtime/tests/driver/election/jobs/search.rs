@@ -22,7 +22,7 @@ const EXPOSED_BEFORE: [Duration; 2] = [Duration::from_millis(200), Duration::fro
 const EXPOSED_AFTER: Duration = SECOND;
 
 /// The time that a candidate needs to be in touch again after a fault.
-const RECOVERY: Duration = Duration::from_secs(5);
+const RECOVERY: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Faults {
@@ -257,8 +257,11 @@ impl Search {
         }
         self.wait([2, 12][self.faults as usize]);
         self.heal();
+        let was_drained = self.drained.contains(&host);
         self.repair(host);
-        // A deploy continues as soon as the new member is ready.
+
+        // A deploy continues as soon as the new member is ready, or peers have its tags.
+        self.cluster.run(u32::from(was_drained) * SECOND);
         let node = self.cluster.node(host);
         let is_ready = |_: &Cluster| now_or_never(node.ready()).is_some();
         self.cluster.run_until(30 * SECOND, is_ready);
