@@ -228,8 +228,8 @@ impl<I> Job<I> {
             self.backlog.cover(last);
             if !replace(&mut self.is_trusting, true) {
                 info!(
-                    "job {} leaves the ticks from {first} on to a leader without a usable receipt, \
-                     so check that all candidates give the job one name and period",
+                    "job {} leaves the ticks from {first} on to a leader without a usable receipt; \
+                     if that lasts, compare its name and period on all candidates",
                     self.name
                 );
             }
