@@ -34,8 +34,8 @@ fn deadline(config: &Config, delay: Duration) -> Duration {
     }
 }
 
-/// Starts two candidates whose seed is cut off, or else not running, for `delay`. Checks that they
-/// join in time, and returns how many have led alone.
+/// Starts two candidates whose seed is cut off, or else not running, for `delay`. They may start
+/// alone, as agents do. Checks that they join in time, and returns how many have led alone.
 fn lone_leaders(config: &Config, delay: Duration, is_cut_off: bool) -> usize {
     let net = Net::new();
     let start = |n| {
@@ -43,6 +43,7 @@ fn lone_leaders(config: &Config, delay: Duration, is_cut_off: bool) -> usize {
         net.member_with(n, |it| {
             it.config(config.clone())
                 .seeds([Net::addr(0)])
+                .may_start_alone(true)
                 .random_seed(random)
         })
     };
