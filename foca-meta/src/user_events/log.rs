@@ -89,10 +89,6 @@ impl<I> EventLog<I> {
         time.wrapping_sub(self.clock()) as i32 as i64
     }
 
-    const fn time(&self, time: u32) -> Time {
-        self.clock.wrapping_add_signed(self.ahead(time))
-    }
-
     /// Moves the local Lamport clock towards a peer's, by a limited step in case the peer's is
     /// wrong. Returns whether to ask for it again, because the peer's events are still too far ahead.
     pub(crate) fn observe_clock(&mut self, clock: u32) -> bool {
@@ -123,7 +119,7 @@ impl<I> EventLog<I> {
     }
 
     pub(super) const fn order(&self, time: u32, key: Key) -> OrderKey {
-        (self.time(time), key)
+        (self.clock.wrapping_add_signed(self.ahead(time)), key)
     }
 
     /// Records an event for deduplication.

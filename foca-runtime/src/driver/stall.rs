@@ -11,22 +11,16 @@ use crate::config::stall_min;
 use crate::log_throttle::LogThrottle;
 
 pub(crate) struct StallDetector {
-    state: State,
+    /// The time from which the driver counts as late: the start of its latest poll while it has
+    /// work, and its next timer while it sleeps. `None` if it only waits for input.
+    pub(super) due: Option<Instant>,
+    /// Whether the timers were postponed and have not run yet.
+    is_catching_up: bool,
     /// Shorter delays are ignored.
     delay_min: Duration,
     /// The total time that the machine had been suspended as of the previous [`Delay`].
     suspended: Duration,
     log: LogThrottle,
-}
-
-#[derive(Clone, Copy)]
-enum State {
-    /// The driver waits for input, or until its timer fires.
-    Sleeping { until: Option<Instant> },
-    /// The driver has had work since the start of its latest poll.
-    Running { since: Instant },
-    /// Like `Running`, but the timers were postponed and have not run yet.
-    CatchingUp { since: Instant },
 }
 
 /// A time during which the driver should have run, but did not.
@@ -39,7 +33,8 @@ pub(crate) struct Delay {
 impl StallDetector {
     pub(crate) fn new(config: &Config, suspended: Duration) -> Self {
         Self {
-            state: State::Sleeping { until: None },
+            due: None,
+            is_catching_up: false,
             delay_min: stall_min(config),
             suspended,
             log: LogThrottle::default(),
@@ -50,23 +45,12 @@ impl StallDetector {
         self.delay_min = stall_min(config);
     }
 
-    /// Returns the time from which the driver counts as late, unless it only waits for input.
-    pub(crate) const fn due(&self) -> Option<Instant> {
-        match self.state {
-            State::Sleeping { until } => until,
-            State::Running { since } | State::CatchingUp { since } => Some(since),
-        }
-    }
-
     /// Records the start of a poll, and returns the delay during or since the previous one.
     /// `suspended` is the total time that the machine has been suspended.
     pub(crate) fn on_poll(&mut self, now: Instant, suspended: Duration) -> Option<Delay> {
         let newly_suspended = suspended.saturating_sub(self.suspended);
-        let total = now.duration_since(self.due().unwrap_or(now)) + newly_suspended;
-        self.state = match self.state {
-            State::Sleeping { .. } | State::Running { .. } => State::Running { since: now },
-            State::CatchingUp { .. } => State::CatchingUp { since: now },
-        };
+        let due = self.due.replace(now).unwrap_or(now);
+        let total = now.duration_since(due) + newly_suspended;
 
         if total < self.delay_min {
             return None;
@@ -85,20 +69,15 @@ impl StallDetector {
     /// thread that this node may have lost its lead. They wait only once, or a transport whose
     /// every read is that slow would never probe.
     pub(crate) fn postpone_timers(&mut self, now: Instant) -> bool {
-        if let State::CatchingUp { since } = self.state {
-            self.state = State::Running { since };
-            return false;
-        }
-        let Some(since) = self.due().filter(|due| now >= *due + self.delay_min) else {
-            return false;
-        };
-        self.state = State::CatchingUp { since };
-        true
+        let is_late = self.due.is_some_and(|due| now >= due + self.delay_min);
+        self.is_catching_up = is_late && !self.is_catching_up;
+        self.is_catching_up
     }
 
     /// Records that the driver has nothing to do before `until`.
     pub(crate) const fn on_sleep(&mut self, until: Option<Instant>) {
-        self.state = State::Sleeping { until };
+        self.due = until;
+        self.is_catching_up = false;
     }
 
     pub(crate) fn warn(&mut self, now: Instant, length: Duration) {

@@ -23,12 +23,8 @@ const RESET_PERIODS: u32 = 60;
 /// Tracks the current burst of local send errors.
 #[derive(Default)]
 pub(crate) struct SendGrace {
-    burst: Option<Burst>,
-}
-
-struct Burst {
     first: Instant,
-    last: Instant,
+    last: Option<Instant>,
 }
 
 impl SendGrace {
@@ -36,12 +32,11 @@ impl SendGrace {
     /// must not count as packet loss.
     pub(crate) fn on_error(&mut self, now: Instant, probe_period: Duration) -> bool {
         let reset = probe_period.saturating_mul(RESET_PERIODS);
-        let first = match &self.burst {
-            Some(burst) if now.duration_since(burst.last) < reset => burst.first,
-            Some(_) | None => now,
-        };
-        self.burst = Some(Burst { first, last: now });
-        now.duration_since(first) < probe_period.saturating_mul(GRACE_PERIODS)
+        let previous = self.last.replace(now);
+        if previous.is_none_or(|at| now.duration_since(at) >= reset) {
+            self.first = now;
+        }
+        now.duration_since(self.first) < probe_period.saturating_mul(GRACE_PERIODS)
     }
 }
 
