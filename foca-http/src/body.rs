@@ -3,7 +3,7 @@
 //! Long bodies are streamed, so that a slow client costs only a few kilobytes.
 
 use std::convert::Infallible;
-use std::iter::Fuse;
+use std::iter::FusedIterator;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -33,7 +33,7 @@ type Frames = Pin<Box<dyn http_body::Body<Data = Bytes, Error = Infallible> + Se
 /// A long body that is serialized only as fast as the client reads it.
 struct Chunks {
     buffered: Bytes,
-    items: Fuse<Box<dyn Iterator<Item = Vec<u8>> + Send>>,
+    items: Box<dyn FusedIterator<Item = Vec<u8>> + Send>,
 }
 
 impl Chunks {
@@ -84,11 +84,9 @@ impl Body {
         let mut comma: &[u8] = b"";
         let items = items.map(move |item| [std::mem::replace(&mut comma, b","), &item].concat());
         let outer = |text: &str| std::iter::once(text.as_bytes().to_vec());
-        let all: Box<dyn Iterator<Item = Vec<u8>> + Send> =
-            Box::new(outer(prefix).chain(items).chain(outer(suffix)));
         Self(Inner::Chunks(Chunks {
             buffered: Bytes::new(),
-            items: all.fuse(),
+            items: Box::new(outer(prefix).chain(items).chain(outer(suffix)).fuse()),
         }))
     }
 }

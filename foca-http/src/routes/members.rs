@@ -22,11 +22,8 @@ pub(crate) fn members<I>(view: &View<I>, mut params: Params) -> Result<Response<
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
-    let states = params
-        .take("state")
-        .map(|text| parse_states(&text))
-        .transpose()?
-        .unwrap_or_else(|| STATES.map(|(_, state)| state).to_vec());
+    let text = params.take("state");
+    let states = text.as_deref().map(parse_states).transpose()?;
     let filters = params.finish()?;
     let warning = typo_warning(&filters, view);
     let list = list(view, states, filters, warning);
@@ -48,17 +45,13 @@ pub fn member_list<I>(view: &View<I>, filters: Vec<Filter>) -> Body
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
-    list(
-        &view.with_departed(),
-        STATES.map(|(_, state)| state).to_vec(),
-        filters,
-        None,
-    )
+    list(&view.with_departed(), None, filters, None)
 }
 
+/// Lists the members that match all `filters` and, if `states` is given, are in one of them.
 fn list<I>(
     view: &View<I>,
-    states: Vec<State>,
+    states: Option<Vec<State>>,
     filters: Vec<Filter>,
     warning: Option<String>,
 ) -> Body
@@ -66,7 +59,8 @@ where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
     let is_selected = move |member: &Arc<MemberView<I>>| {
-        states.contains(&member.state) && Filter::all_match(&filters, member)
+        let has_state = states.as_ref().is_none_or(|it| it.contains(&member.state));
+        has_state && Filter::all_match(&filters, member)
     };
     let selected = view.roster().filter(is_selected);
     let members = selected.map(|member| to_json(&*member));
