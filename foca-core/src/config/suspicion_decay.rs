@@ -41,12 +41,6 @@ impl Decay {
         confirmations: 3,
     };
 
-    /// The default parameters of memberlist.
-    pub const MEMBERLIST: Self = Self {
-        factor: 6,
-        confirmations: 2,
-    };
-
     pub(crate) fn is_valid(self) -> bool {
         self.factor >= 1 && (1..=CONFIRMATIONS_MAX).contains(&self.confirmations)
     }
@@ -123,6 +117,6 @@ mod tests {
         };
         assert!(valid(1, 1) && valid(255, 62));
         assert!(!valid(0, 1) && !valid(1, 0) && !valid(1, 63));
-        assert!(Decay::PAPER.is_valid() && Decay::MEMBERLIST.is_valid());
+        assert!(Decay::PAPER.is_valid());
     }
 }

@@ -4,7 +4,7 @@ use crate::support;
 
 use std::time::Duration;
 
-use foca_core::{Config, LocalHealth, Message, State, Timer};
+use foca_core::{Config, LocalHealth, Message, MissedNacks, State, Timer};
 use support::fixture::{Fixture, index_of, receivers};
 use support::{Id, both_wires, id, member, seconds};
 
@@ -28,8 +28,16 @@ fn paper() -> Config {
     config(LocalHealth::PAPER, Some(80))
 }
 
+/// The parameters of memberlist.
+pub(super) const MEMBERLIST: LocalHealth = LocalHealth {
+    max: 7,
+    scales_rtt: false,
+    scales_pause: false,
+    missed_nacks: MissedNacks::Instead,
+};
+
 fn memberlist() -> Config {
-    config(LocalHealth::MEMBERLIST, Some(100))
+    config(MEMBERLIST, Some(100))
 }
 
 fn without_nacks(config: &Config) -> Config {
