@@ -94,9 +94,7 @@ pub fn take<'a>(input: &mut &'a [u8], len: usize) -> Option<&'a [u8]> {
 /// Reads one byte.
 #[inline]
 pub fn take_u8(input: &mut &[u8]) -> Option<u8> {
-    let (first, rest) = input.split_first()?;
-    *input = rest;
-    Some(*first)
+    input.split_off_first().copied()
 }
 
 /// Reads a big-endian `u16`.

@@ -1,5 +1,6 @@
 //! API for extension protocols, whose datagrams the core carries as opaque payloads.
 
+use crate::detector::probe_state::Stage;
 use crate::{Broadcasts, Codec, Extension, Foca, Identity, Instant, Transmit};
 
 /// Extension protocols such as `foca-meta`. Requires
@@ -16,7 +17,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     /// depends on relays. This reveals a broken link even if the probe succeeds.
     #[must_use]
     pub fn is_probing_indirectly(&self) -> bool {
-        self.machine.is_probing_indirectly()
+        let probe = self.machine.detector.probe.as_ref();
+        probe.is_some_and(|probe| matches!(probe.stage, Stage::Indirect { .. }))
     }
 
     /// Takes the target of the most recent probe that succeeded through a relay, and whose
@@ -44,7 +46,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
 
     /// Records that an active member supports extensions, as reported by a third party.
     pub fn note_extended(&mut self, id: &I) {
-        self.machine.note_extended(id);
+        if let Some(slot) = self.machine.members.find_active(id) {
+            self.machine.members.set_extended(slot, Some(true));
+        }
     }
 
     /// Returns whether a member supports extensions, or `None` if that is unknown or the member is

@@ -22,7 +22,7 @@ impl<I: Clone + PartialEq> Confirmations<I> {
     }
 
     /// Returns the failed probe of `target` that is being confirmed under this probe number.
-    pub(super) fn find_by_number(
+    pub(crate) fn find_by_number(
         &mut self,
         target: &I,
         number: u32,
@@ -53,13 +53,6 @@ impl<I: Clone + PartialEq> Confirmations<I> {
     pub(super) fn resolve(&mut self, matches: impl Fn(&Confirmation<I>) -> bool) -> bool {
         let index = self.0.iter().position(matches);
         index.map(|index| self.0.swap_remove(index)).is_some()
-    }
-
-    /// Records an ICMP port unreachable error for a `Ping` that retried a failed probe. Returns
-    /// `false` if the `Ping` was no such retry.
-    pub(crate) fn on_port_unreachable(&mut self, target: &I, number: u32) -> bool {
-        let known = self.find_by_number(target, number);
-        known.map(Confirmation::on_port_unreachable).is_some()
     }
 
     /// Caps the total refundable local health penalty of the failed probes at `left`.

@@ -71,8 +71,7 @@ impl<I: PartialEq> RelayedProbes<I> {
 
     /// Removes and returns the earliest relayed probe whose deadline has passed.
     pub(crate) fn pop_due(&mut self, now: Instant) -> Option<RelayedProbe<I>> {
-        let is_due = self.due().is_some_and(|due| due <= now);
-        let probe = if is_due { self.0.pop() } else { None };
+        let probe = self.0.pop_if(|probe| probe.due <= now);
         self.shrink_if_empty();
         probe
     }

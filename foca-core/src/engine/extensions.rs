@@ -96,13 +96,6 @@ impl<T: Types> Machine<T> {
         Some(self.members[slot].member.id.clone())
     }
 
-    /// Records extension support that a third party reported for a member.
-    pub(crate) fn note_extended(&mut self, id: &T::I) {
-        if let Some(slot) = self.members.find_active(id) {
-            self.members.set_extended(slot, Some(true));
-        }
-    }
-
     /// Encodes an extension datagram, leaving room for the checksum or encryption. Returns its
     /// length including that room.
     pub(crate) fn write_extension(

@@ -31,11 +31,8 @@ impl<T: Types> Machine<T> {
 
         // If the datagram was a ping that we are waiting on, no ack will come.
         if let Some(number) = datagram.ping_number {
-            if self
-                .detector
-                .confirmations
-                .on_port_unreachable(&target, number)
-            {
+            if let Some(known) = self.detector.confirmations.find_by_number(&target, number) {
+                known.on_port_unreachable();
                 return;
             }
             if let Some(probe) = &self.detector.probe

@@ -143,12 +143,6 @@ impl<T: Types> Machine<T> {
         self.schedule_probe();
     }
 
-    #[cfg(feature = "extensions")]
-    pub(crate) fn is_probing_indirectly(&self) -> bool {
-        let probe = self.detector.probe.as_ref();
-        probe.is_some_and(|probe| matches!(probe.stage, Stage::Indirect { .. }))
-    }
-
     pub(crate) fn send_ping_reqs(&mut self, relays: Vec<T::I>, ping: &Outstanding<T::I>) {
         for to in relays {
             let message = Message::PingReq {

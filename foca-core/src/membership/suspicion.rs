@@ -57,7 +57,7 @@ type BySlot = alloc::vec::Vec<Suspicion>;
 pub(crate) struct Suspicions {
     table: BySlot,
     /// The tag that marks suspicions as raised by the local node.
-    own: Accuser,
+    pub(crate) own: Accuser,
     /// Number of times that another member's confirmation shortened a suspicion timeout.
     pub(crate) confirmed: u64,
 }
@@ -130,11 +130,6 @@ impl Suspicions {
     /// Returns whether the suspicion from `source` is tagged as raised by the local node.
     pub(crate) fn is_own(&self, config: &Config, source: Source) -> bool {
         self.accuser(config, source) == self.own
-    }
-
-    /// Sets the tag that marks suspicions as raised by the local node.
-    pub(crate) const fn set_own(&mut self, own: Accuser) {
-        self.own = own;
     }
 
     /// Returns the tag of the member that raised the suspicion from `source`. It is always unknown

@@ -34,10 +34,6 @@ impl DigestView {
         }
     }
 
-    pub(crate) const fn is_kept(&self) -> bool {
-        self.is_kept
-    }
-
     /// Updates the digest for `key`, or removes it if `record` is `None`.
     pub(crate) fn set<I: Identity, C: Codec<I>>(
         &mut self,
