@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use crate::address::error::AddressError;
 use crate::address::interfaces::{self, HostAddrs, Selector, stable};
 use crate::io::advertised_addr::advertised;
+use crate::join::loopback::is_loopback;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, Lookup, Resolver, reachable};
 use crate::join::seed::PORT_DEFAULT;
 use crate::log_throttle::LOG_INTERVAL;
@@ -107,7 +108,7 @@ impl Detection {
 
         // A name may list this host only once it runs, so waiting could last forever. The node
         // repeats the detection when the name resolves.
-        let has_no_seed = seeds.iter().all(is_loopback);
+        let has_no_seed = seeds.iter().copied().all(is_loopback);
         self.select(seeds, first_error).or_else(|error| {
             if let AddressError::NoRoute { seed, error } = &error
                 && has_no_seed
@@ -143,7 +144,7 @@ impl Detection {
         mut first_error: Option<AddressError>,
     ) -> Result<IpAddr, AddressError> {
         // Many hosts resolve their own name to loopback.
-        seeds.retain(|seed| !is_loopback(seed));
+        seeds.retain(|seed| !is_loopback(*seed));
 
         let mut sources = BTreeSet::new();
         let mut listed = BTreeSet::new();
@@ -214,10 +215,6 @@ impl Detection {
             .all(|ip| ip == first)
             .then(|| stable(first, HostAddrs::Keep))
     }
-}
-
-fn is_loopback(seed: &SocketAddr) -> bool {
-    seed.ip().to_canonical().is_loopback()
 }
 
 /// Returns the source address of the default route.

@@ -12,7 +12,6 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, Instant, NoBroadcasts};
 
 use crate::election::record::JOB_RECEIPTS_MAX;
-use crate::handle::scheduling::run_scheduler;
 use crate::jobs::job::{Job, Progress};
 use crate::jobs::scheduler::Scheduler;
 use crate::notify::Watch;
@@ -158,7 +157,7 @@ where
             let wall = state.engine.node.unix_time();
             let mut job = Job::new(name.to_owned(), period.as_secs(), timeout, wall);
             job.election = Arc::downgrade(&election.spec);
-            state.run_scheduler = Some(run_scheduler);
+            state.run_scheduler = Some(Handle::run_scheduler);
             state.engine.scheduler.due = Some(now);
             if state.engine.scheduler.schedule.jobs.len() >= JOB_RECEIPTS_MAX {
                 state.stats.job_receipts_omitted += 1;

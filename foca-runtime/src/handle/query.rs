@@ -13,7 +13,7 @@ use foca_meta::{QueryError, RESPONSE_BYTES_MAX};
 use futures_core::Stream;
 
 use crate::engine::{Phase, QueryResult};
-use crate::notify::Watch;
+use crate::notify::{Watch, Watched};
 use crate::{Addressable, Handle, NodeId};
 
 /// # Queries
@@ -64,7 +64,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             }
             let node = &mut state.engine.node;
             let query_id = node.query(now, member, (name, payload), timeout)?;
-            Ok((query_id, state.pending_queries.insert(query_id)))
+            let slot = Watched::new(None);
+            state.pending_queries.insert(query_id, slot.clone());
+            Ok((query_id, slot))
         });
         if sent.is_err() {
             // Otherwise a loop that retries would starve its own timeout, and the driver.
@@ -140,8 +142,8 @@ struct CancelOnDrop<'a, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
     fn drop(&mut self) {
         let shared = self.node.shared();
-        let was_pending = shared.lock().pending_queries.cancel(self.query_id);
-        if was_pending {
+        let pending = shared.lock().pending_queries.remove(&self.query_id);
+        if pending.is_some() {
             // This wakes the driver, because a waiting query may take the cancelled one's place.
             shared.command(|state, _| state.engine.node.cancel_query(self.query_id));
         }

@@ -12,72 +12,69 @@ use crate::engine::Engine;
 use crate::jobs::job::{Leader, Standing};
 use crate::{Addressable, Handle};
 
-/// Makes the scheduler's next decision. The driver calls this without the node lock, because it runs
-/// the filters of the elections.
-pub(super) fn run_scheduler<I, C, B>(shared: &Arc<Shared<I, C, B>>)
+impl<I, C, B> Handle<I, C, B>
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    let node = Handle::new(Arc::clone(shared));
-    let (now, wall, specs) = shared.command(|state, now| {
-        let engine = &mut state.engine;
-        engine.scheduler.due = None;
-        let specs = engine.scheduler.schedule.elections();
-        (now, engine.node.unix_time(), specs)
-    });
+    /// Makes the scheduler's next decision. The driver calls this without the node lock, because it
+    /// runs the filters of the elections.
+    pub(super) fn run_scheduler(shared: &Arc<Shared<I, C, B>>) {
+        let node = Self::new(Arc::clone(shared));
+        let (now, wall, specs) = shared.command(|state, now| {
+            let engine = &mut state.engine;
+            engine.scheduler.due = None;
+            let specs = engine.scheduler.schedule.elections();
+            (now, engine.node.unix_time(), specs)
+        });
 
-    // The leaders are read after the clocks, so a pause cannot give an old leader a new tick.
-    let mut elections = Vec::new();
-    for spec in specs.iter().filter_map(|spec| spec.upgrade()) {
-        elections.push((read_standing(&node, &spec).unwrap_or_default(), spec));
+        // The leaders are read after the clocks, so a pause cannot give an old leader a new tick.
+        let mut elections = Vec::new();
+        for spec in specs.iter().filter_map(|spec| spec.upgrade()) {
+            elections.push((node.read_standing(&spec).unwrap_or_default(), spec));
+        }
+
+        if shared.command(|state, _| step(&mut state.engine, now, wall, &elections)) {
+            shared.jobs.change(|_| ());
+        }
     }
 
-    if shared.command(|state, _| step(&mut state.engine, now, wall, &elections)) {
-        shared.jobs.change(|_| ());
-    }
-}
+    /// Returns what an election says about its jobs, or `None` if this node is no longer a member.
+    fn read_standing(&self, spec: &Arc<ElectionSpec<I>>) -> Option<Standing> {
+        let (leader, _) = self.evaluate_election(spec);
+        let (mut receipts, mut superseded, is_relay) = self.shared().command(|state, _| {
+            let view = state.engine.publisher()?.view().clone();
+            state.engine.elect(|election, _| {
+                let is_relay = election.is_relay(spec);
+                (
+                    election.receipts(&view),
+                    election.superseded_receipts(),
+                    is_relay,
+                )
+            })
+        })?;
 
-/// Returns what an election says about its jobs, or `None` if this node is no longer a member.
-fn read_standing<I, C, B>(node: &Handle<I, C, B>, spec: &Arc<ElectionSpec<I>>) -> Option<Standing>
-where
-    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
-    C: Codec<I>,
-    B: Broadcasts<I>,
-{
-    let (leader, _) = node.evaluate_election(spec);
-    let (mut receipts, mut superseded, is_relay) = node.shared().command(|state, _| {
-        let view = state.engine.publisher()?.view().clone();
-        state.engine.elect(|election, _| {
-            let is_relay = election.is_relay(spec);
-            (
-                election.receipts(&view),
-                election.superseded_receipts(),
-                is_relay,
-            )
+        // Another election may have a job of the same name.
+        receipts.retain(|(member, _)| (spec.is_candidate)(member));
+        superseded.retain(|(member, _)| (spec.is_candidate)(member));
+        let has_successor = receipts.len() >= spec.quorum.max(1);
+        receipts.append(&mut superseded);
+
+        let leader_id = leader.as_ref().map(|leader| &leader.id);
+        let of_leader = receipts.iter().find(|(it, _)| Some(&it.id) == leader_id);
+        Some(Standing {
+            leader: match leader {
+                Some(leader) if leader.is_me => Leader::Me,
+                Some(_) => Leader::Peer,
+                None => Leader::None,
+            },
+            leader_receipts: of_leader.map(|it| Arc::clone(&it.1)).unwrap_or_default(),
+            receipts: receipts.into_iter().map(|it| it.1).collect(),
+            is_relay,
+            has_successor,
         })
-    })?;
-
-    // Another election may have a job of the same name.
-    receipts.retain(|(member, _)| (spec.is_candidate)(member));
-    superseded.retain(|(member, _)| (spec.is_candidate)(member));
-    let has_successor = receipts.len() >= spec.quorum.max(1);
-    receipts.append(&mut superseded);
-
-    let leader_id = leader.as_ref().map(|leader| &leader.id);
-    let of_leader = receipts.iter().find(|(it, _)| Some(&it.id) == leader_id);
-    Some(Standing {
-        leader: match leader {
-            Some(leader) if leader.is_me => Leader::Me,
-            Some(_) => Leader::Peer,
-            None => Leader::None,
-        },
-        leader_receipts: of_leader.map(|it| Arc::clone(&it.1)).unwrap_or_default(),
-        receipts: receipts.into_iter().map(|it| it.1).collect(),
-        is_relay,
-        has_successor,
-    })
+    }
 }
 
 /// Advances the jobs, and carries out the decision. Returns whether to wake their tasks.

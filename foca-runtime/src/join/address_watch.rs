@@ -45,7 +45,7 @@ pub(crate) struct AddressWatch {
     is_due: bool,
     stage: Stage,
     /// The latest peer whose join request arrived at another address of this host.
-    redirected_peer: Option<SocketAddr>,
+    pub(crate) redirected_peer: Option<SocketAddr>,
     /// `None` until the host has had the address, which behind NAT it never does.
     is_assigned: Option<bool>,
 }
@@ -96,14 +96,6 @@ impl AddressWatch {
         if proves_contact {
             self.stage = Stage::Reached;
         }
-    }
-
-    pub(crate) const fn on_redirected(&mut self, peer: Option<SocketAddr>) {
-        self.redirected_peer = peer;
-    }
-
-    pub(crate) const fn redirected_peer(&self) -> Option<SocketAddr> {
-        self.redirected_peer
     }
 
     /// Returns whether a check is due, once.

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use foca_core::{AnnounceError, Broadcasts, Codec, Instant, Status};
 
 use crate::join::address_watch::AddressReport;
+use crate::join::loopback::is_loopback;
 use crate::join::progress::JoinProgress;
 use crate::node::Node;
 use crate::{Address as _, Addressable, Readiness, SeedStatus};
@@ -85,9 +86,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
         // Until a name resolves the address is a guess, which a redirect would make final. So the
         // peer stands in for the seeds.
-        let peer = self.joining.address_watch.redirected_peer();
-        let is_loopback = |seed: &SocketAddr| seed.ip().to_canonical().is_loopback();
-        if schedule.unresolved().next().is_some() && targets.iter().all(is_loopback) {
+        let peer = self.joining.address_watch.redirected_peer;
+        if schedule.unresolved().next().is_some() && targets.iter().copied().all(is_loopback) {
             targets.extend(peer);
         }
         targets
@@ -137,10 +137,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.sync_status(now);
         self.joining
             .readiness(now, &mut self.foca, self.extension.meta.as_deref_mut())
-    }
-
-    pub(crate) const fn is_ready(&self) -> bool {
-        self.joining.progress.is_ready()
     }
 
     pub(crate) const fn join_progress(&self) -> &JoinProgress {

@@ -71,9 +71,10 @@ impl<I: Addressable> Pending<I> {
     ) -> Vec<I::Addr> {
         // Unless it timed out, readiness means that a peer confirmed having no more metadata than
         // we do.
-        let became_ready = !std::mem::replace(&mut self.was_ready, node.is_ready())
+        let progress = node.join_progress();
+        let became_ready = !std::mem::replace(&mut self.was_ready, progress.is_ready())
             && self.was_ready
-            && !node.join_progress().has_missed_metadata();
+            && !progress.has_missed_metadata();
         let is_due = self.check_at <= now;
         if self.checks.is_empty() || !(is_due || became_ready) {
             return Vec::new();

@@ -101,7 +101,7 @@ impl<I: Addressable> Publisher<I> {
             last_peer_left: false,
             pending: Pending::new(),
             // A node that is ready has the metadata of the members that it knows.
-            awaits_metadata: !node.is_ready(),
+            awaits_metadata: !node.join_progress().is_ready(),
             changes: None,
             published: None,
             published_bytes: 0,
@@ -144,8 +144,11 @@ impl<I: Addressable> Publisher<I> {
         };
         let Some(Member { id, state, .. }) = member.filter(|member| member.state.is_active())
         else {
-            let has_left = member.is_some_and(|member| member.state == State::Left);
-            return self.remove_inactive(node, addr, has_left);
+            let reason = match member {
+                Some(member) if member.state == State::Left => GoneReason::Left,
+                Some(_) | None => GoneReason::Down,
+            };
+            return self.remove(node, addr, reason);
         };
 
         let current = treap::get(&self.view.tree, addr).cloned();
@@ -190,23 +193,6 @@ impl<I: Addressable> Publisher<I> {
         self.insert(node.now(), next, current.as_ref());
     }
 
-    /// Removes the entry of a member that has left, is down, or is no longer in the member table.
-    fn remove_inactive<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        node: &Node<I, C, B>,
-        addr: &I::Addr,
-        has_left: bool,
-    ) {
-        let reason = if has_left {
-            GoneReason::Left
-        } else {
-            GoneReason::Down
-        };
-        let isolation = &node.diagnostics().isolation;
-        let is_isolated = isolation.is_isolated(node.now(), node.config().probe_period);
-        self.remove(node.now(), addr, reason, is_isolated);
-    }
-
     /// Returns the metadata that the view has for a process, in its `active` or departed entry.
     ///
     /// The store may lack it: a later generation's value can displace it before that generation is
@@ -249,8 +235,13 @@ impl<I: Addressable> Publisher<I> {
         self.view.insert(next);
     }
 
-    /// Removes a departed member from the view.
-    fn remove(&mut self, now: Instant, addr: &I::Addr, reason: GoneReason, was_isolated: bool) {
+    /// Removes the entry of a member that has left, is down, or is no longer in the member table.
+    fn remove<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        node: &Node<I, C, B>,
+        addr: &I::Addr,
+        reason: GoneReason,
+    ) {
         let Some(current) = treap::get(&self.view.tree, addr).cloned() else {
             return;
         };
@@ -259,12 +250,14 @@ impl<I: Addressable> Publisher<I> {
         if !current.is_me {
             self.last_peer_left = state == State::Left;
         }
+        let now = node.now();
         let remaining = self.view.len() - 1;
+        let isolation = &node.diagnostics().isolation;
         self.report(|| MemberChange::Departed {
             member: Arc::clone(&current),
             reason,
             remaining,
-            was_isolated,
+            was_isolated: isolation.is_isolated(now, node.config().probe_period),
         });
 
         // A process whose metadata never arrived is most likely a failed restart of the previous
@@ -364,7 +357,7 @@ impl<I: Addressable> Publisher<I> {
         must_wake: bool,
     ) -> Wakers {
         let now = node.now();
-        let is_ready = node.is_ready();
+        let is_ready = node.join_progress().is_ready();
         let isolated_at = node.join_progress().isolated_at();
         let progress = (is_ready, isolated_at);
         self.is_dirty |= progress != std::mem::replace(&mut self.progress, progress);

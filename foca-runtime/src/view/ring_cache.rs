@@ -43,13 +43,13 @@ pub(crate) struct RingCache<I> {
 }
 
 impl<I: Identity> RingCache<I> {
-    pub(crate) const fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             named: Mutex::new(Vec::new()),
             unnamed: Mutex::new(Vec::new()),
             share: |_| {},
             evicted: AtomicU64::new(0),
-            warnings: TagWarnings::new(),
+            warnings: TagWarnings::default(),
         }
     }
 
