@@ -28,6 +28,10 @@ impl Problem {
     pub(crate) fn bad_filter(message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, "bad_filter", message)
     }
+
+    pub(crate) fn unavailable(code: &'static str, message: impl Into<String>) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, code, message)
+    }
 }
 
 impl std::fmt::Display for Problem {

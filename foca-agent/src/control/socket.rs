@@ -33,23 +33,7 @@ pub(crate) struct Socket {
     path: PathBuf,
     /// Device and inode of our socket file, which distinguish it from a later file at the same
     /// path.
-    file_id: FileId,
-}
-
-#[derive(Eq, PartialEq)]
-struct FileId {
-    device: u64,
-    inode: u64,
-}
-
-impl FileId {
-    fn read(path: &Path) -> io::Result<Self> {
-        let metadata = fs::symlink_metadata(path)?;
-        Ok(Self {
-            device: metadata.dev(),
-            inode: metadata.ino(),
-        })
-    }
+    file_id: (u64, u64),
 }
 
 impl Socket {
@@ -70,7 +54,7 @@ impl Socket {
         Ok(Self {
             listener,
             path: path.to_owned(),
-            file_id: FileId::read(path)?,
+            file_id: file_id(path)?,
         })
     }
 
@@ -91,8 +75,12 @@ impl Socket {
 
     /// Returns whether the path still refers to this socket.
     pub(crate) fn is_linked(&self) -> bool {
-        FileId::read(&self.path).is_ok_and(|file_id| file_id == self.file_id)
+        file_id(&self.path).is_ok_and(|id| id == self.file_id)
     }
+}
+
+fn file_id(path: &Path) -> io::Result<(u64, u64)> {
+    fs::symlink_metadata(path).map(|metadata| (metadata.dev(), metadata.ino()))
 }
 
 impl Drop for Socket {

@@ -20,9 +20,8 @@ pub(crate) struct Addresses {
     inner: foca_runtime_tokio::Addresses,
     /// The address to bind, or the socket's local address once it is bound.
     local: SocketAddr,
-    /// The seeds, excluding SRV names and this node's own address.
-    seeds: Vec<Seed>,
-    srv_seeds: Vec<String>,
+    /// The seeds to log, which exclude this node's own address.
+    seeds: Vec<String>,
 }
 
 impl Addresses {
@@ -66,8 +65,7 @@ impl Addresses {
         Ok(Self {
             inner: inner.resolver(move |seed| srv::resolve(seed, local)),
             local,
-            seeds,
-            srv_seeds,
+            seeds: seeds.iter().map(Seed::to_string).chain(srv_seeds).collect(),
         })
     }
 
@@ -133,31 +131,23 @@ pub(crate) fn log_startup(
     addr: SocketAddr,
     saved_peers: usize,
 ) {
-    let Addresses {
-        local: bound,
-        seeds,
-        srv_seeds,
-        ..
-    } = addresses;
+    let bound = addresses.local;
     let cluster = options.cluster.as_deref().map_or_else(
         || "the unnamed cluster".to_owned(),
         |name| format!("cluster {name:?}"),
     );
-    if *bound == addr {
+    if bound == addr {
         info!("listening on {bound}, member of {cluster}");
     } else {
         info!("listening on {bound}, member of {cluster} as {addr}");
     }
-    warn_if_misadvertised(*bound, addr);
-    for seed in seeds {
-        info!("announcing to {seed}");
-    }
-    for seed in srv_seeds {
+    warn_if_misadvertised(bound, addr);
+    for seed in &addresses.seeds {
         info!("announcing to {seed}");
     }
     if saved_peers > 0 {
         info!("announcing to {} from the state file", members(saved_peers));
-    } else if seeds.is_empty() && srv_seeds.is_empty() {
+    } else if addresses.seeds.is_empty() {
         info!("no seeds: peers can join with -a {addr}");
     }
 }

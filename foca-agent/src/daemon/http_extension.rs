@@ -48,7 +48,7 @@ impl Extension {
         let (for_info, for_metrics) = (self.clone(), self.clone());
         service.with_extension(
             move || for_info.info(audience),
-            move || for_metrics.metrics(),
+            move || for_metrics.handlers.metrics() + &crate::metrics::render(),
         )
     }
 
@@ -62,11 +62,5 @@ impl Extension {
             agent_faults: is_private.then(faults::current),
             agent_fault_kinds: faults::kinds(),
         }
-    }
-
-    fn metrics(&self) -> String {
-        let mut text = self.handlers.metrics();
-        text.push_str(&crate::metrics::render());
-        text
     }
 }

@@ -1,7 +1,16 @@
-//! Closing of written files.
+//! Creation of private files, and closing of written files.
 
 use std::fs::File;
 use std::io;
+use std::path::Path;
+
+/// Creates a new file. On Unix, only its owner can read it.
+pub(crate) fn create_private(path: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.write(true).create_new(true).open(path)
+}
 
 /// Closes a written file. A network file system may report a full disk only now, and dropping the
 /// file would ignore that.

@@ -155,7 +155,7 @@ impl Connection {
             None => {
                 self.rejections.increment(RejectReason::Streams);
                 let message = "too many open streams; try again later";
-                Ok(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message).into())
+                Ok(Problem::unavailable("busy", message).into())
             }
         }
     }

@@ -28,7 +28,6 @@ pub(crate) struct Observation {
 pub(crate) struct Cluster {
     slots: Vec<Slot>,
     name: String,
-    config: Config,
     observations: mpsc::Sender<Observation>,
 }
 
@@ -56,7 +55,6 @@ impl Cluster {
         let cluster = Self {
             slots: Vec::new(),
             name: unique_name(),
-            config: Config::local(),
             observations: sender,
         };
         (cluster, observations)
@@ -80,7 +78,7 @@ impl Cluster {
     fn start_member(&self, index: usize, addr: SocketAddr) -> Result<Slot, Failure> {
         let (socket, addr) = bind_to(addr, foca_runtime_tokio::Transports::Udp)?;
         let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
-            .config(self.config.clone())
+            .config(Config::local())
             .cluster(&self.name)
             .meta(&Tags::from([(
                 "zone".to_owned(),
