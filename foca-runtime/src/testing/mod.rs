@@ -20,7 +20,6 @@ mod icmp;
 pub mod memory;
 mod scenarios;
 mod shell;
-pub mod streams;
 pub mod testbed;
 
 pub use broadcast_log::Heard;

@@ -14,8 +14,8 @@ use foca_runtime::io::{Instant, Transport as _};
 use foca_runtime::metrics::PrometheusWriter;
 use foca_runtime::protocol::Node;
 use foca_runtime::tcp::{Limits, Tcp};
-use foca_runtime::testing::streams::{MemoryNetwork, Streams};
 use foca_runtime::{Config, Event, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime_support::streams::{MemoryNetwork, Streams};
 
 const MEMBERS: u16 = 1_000;
 

@@ -19,8 +19,8 @@ use foca_core_support::salted;
 use foca_runtime::io::{Clock, Instant, TimeSource, TransportIo};
 use foca_runtime::tcp::{Limits, Network, Stream, Tcp};
 use foca_runtime::testing::Heard;
-use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
 use foca_runtime::{Config, Driver, Event, NodeConfig, NodeId, PostcardCodec, start};
+use foca_runtime_support::streams::{MemoryNetwork, MemoryStream, Streams};
 
 use crate::support::sim::{MemberEvent, MemberHandle, Net};
 

@@ -11,7 +11,7 @@ use foca_runtime::io::{Instant, Transport as _};
 use foca_runtime::metrics::PrometheusWriter;
 use foca_runtime::protocol::{Reject, RoundTrip};
 use foca_runtime::tcp::{Limits, Network as _, Stream as _, Tcp};
-use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
+use foca_runtime_support::streams::{MemoryNetwork, MemoryStream, Streams};
 
 use crate::support::log::Log;
 

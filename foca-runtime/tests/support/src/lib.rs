@@ -3,4 +3,5 @@
 pub mod log;
 pub mod ports;
 pub mod skip;
+pub mod streams;
 pub mod tcp;

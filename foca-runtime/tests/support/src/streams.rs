@@ -1,4 +1,4 @@
-//! In-memory connections, for deterministic tests of the [`Tcp`](crate::tcp::Tcp) transport.
+//! In-memory connections, for deterministic tests of the [`Tcp`](foca_runtime::tcp::Tcp) transport.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
-use crate::tcp::{Network, Stream};
+use foca_runtime::tcp::{Network, Stream};
 
 /// An in-memory TCP network. Written data arrives at once, but connection attempts complete only in
 /// [`deliver`](Self::deliver).
