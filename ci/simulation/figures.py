@@ -1,121 +1,43 @@
 #!/usr/bin/env -S python3 -B
-"""Checks that the manual's tables of simulated figures show what the simulator measures today.
+"""Checks that the manual's simulated figures are what the simulator measures today.
 
-    ci/simulation/figures.py            checks all tables
-    ci/simulation/figures.py --quick    checks only the cells that take a few seconds
-    ci/simulation/figures.py --renew    rewrites the tables; then correct the text around them
-    ci/simulation/figures.py NAME...    only these tables, and prints the commands that it runs
+    ci/simulation/figures.py            checks all tables, sentences and plots
+    ci/simulation/figures.py --quick    checks only the figures that take a few seconds
+    ci/simulation/figures.py --renew    rewrites the figures; then correct the text around them
+    ci/simulation/figures.py NAME...    only these, and prints the commands that it runs
 
 FOCA_SIM selects a prebuilt simulator, which needs the feature `peers` unless `--quick` is given.
 """
 
 import argparse
-import functools
+import difflib
 import itertools
-import json
 import math
-import os
-import re
-import shlex
-import subprocess
+import statistics
 import sys
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
-from pathlib import Path
-from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
+from measure import (
+    Runs,
+    experiment,
+    options,
+    printed_by_report,
+    printed_by_test,
+    printed_rows,
+    run,
+    simulator,
+)
+from pages import FIGURES, KEEP, ROOT, Figures, NotFound, Rows, plot, sentence, table
+
 PERFORMANCE = "docs/PERFORMANCE.md"
 OPERATING = "docs/OPERATING.md"
-# `--quick` leaves out the commands that simulate more members, summed over their runs.
-QUICK_MEMBERS_MAX = 1_300
-# It also leaves out these tables, which other programs than the simulator print.
-NEED_A_BUILD = {"seed-restart", "devices", "broadcasts", "tags"}
+PAPERS = "foca-sim/papers/RESULTS.md"
+SHARED_MAP = "examples/shared-map/README.md"
 
 FIRST_DOWN = "first Down after a crash, s"
 INFORMED = "all informed of a crash, s"
 LISTED = "all listed after the last fault, s"
 DECLARATIONS = "false Down: declarations"
 BYTES = "bytes per node and second"
-
-# Stands for a figure that was not simulated.
-SKIPPED = math.nan
-# A cell that contains this keeps its text, because it was skipped or is not simulated.
-KEEP = "\0"
-
-Rows = Iterator[list[str]]
-
-
-@dataclass(frozen=True)
-class Table:
-    name: str
-    page: str
-    # The start of the table's first line, which must be unique in its page.
-    header: str
-    rows: Callable[[], Rows]
-
-
-TABLES: list[Table] = []
-options = argparse.Namespace()
-
-
-def table(page: str, header: str) -> Callable[[Callable[[], Rows]], None]:
-    def register(rows: Callable[[], Rows]) -> None:
-        TABLES.append(Table(rows.__name__.replace("_", "-"), page, header, rows))
-
-    return register
-
-
-@functools.cache
-def output(*command: str) -> str:
-    if options.names:
-        print("$", shlex.join(command), file=sys.stderr)
-    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
-    if result.returncode != 0:
-        sys.exit(f"{shlex.join(command)} failed:\n{result.stdout}{result.stderr}")
-    return result.stdout
-
-
-def simulator(*arguments: str) -> Any:
-    build = "cargo run --quiet --locked --release --package foca-sim --features peers --"
-    program = [os.environ["FOCA_SIM"]] if "FOCA_SIM" in os.environ else build.split()
-    return json.loads(output(*program, *arguments, "--json"))
-
-
-@dataclass(frozen=True)
-class Runs:
-    """Runs of a built-in scenario. `level` is a value of `--level`, or `peer` for foca 2.0.0."""
-
-    scenario: str
-    nodes: int
-    seeds: int
-    changes: tuple[str, ...] = ()
-    level: str = "foca"
-    is_slow: bool = False
-
-    def is_skipped(self) -> bool:
-        is_large = self.nodes * self.seeds > QUICK_MEMBERS_MAX
-        return options.quick and (self.is_slow or is_large or self.level == "peer")
-
-    def arguments(self) -> list[str]:
-        level = "--peer" if self.level == "peer" else f"--level={self.level}"
-        changes = [f"--set={change}" for change in self.changes]
-        return [self.scenario, f"--seeds={self.seeds}", level, *changes]
-
-    def figure(self, name: str, statistic: str = "mean") -> float:
-        if self.is_skipped():
-            return SKIPPED
-        # Unlike `run`, `sweep` can simulate foca 2.0.0.
-        [column] = simulator("sweep", *self.arguments(), f"--vary=nodes={self.nodes}")
-        [value] = [it[statistic] for it in column["figures"] if it["name"] == name]
-        return math.inf if value is None else value
-
-    def runs_with_a_down(self) -> float:
-        if self.is_skipped():
-            return SKIPPED
-        runs = simulator("run", *self.arguments(), f"--nodes={self.nodes}")["runs"]
-        kinds = ["downs_false", "downs_of_paused", "downs_of_unreachable"]
-        return sum(any(run["tallies"][kind] for kind in kinds) for run in runs)
 
 
 def both(scenario: str, nodes: int, seeds: int, *changes: str, is_slow: bool = False) -> list[Runs]:
@@ -144,38 +66,32 @@ def compare(pair: list[Runs], name: str, statistic: str = "mean") -> list[str]:
     return versus(*(runs.figure(name, statistic) for runs in pair))
 
 
-def median_and_worst(runs: Runs, name: str) -> str:
-    return f"{number(runs.figure(name, 'median'))} ({number(runs.figure(name, 'max'))})"
-
-
-def goal(experiment: str, runs: int, figure: str) -> list[str]:
+def goal(name: str, runs: int, figure: str) -> list[str]:
     """Compares a figure that only `foca-sim goals` reports."""
     if options.quick:
         return [KEEP, KEEP]
-    rows = simulator("goals", f"--only={experiment}", f"--runs={runs}", "--with-peer")
-    [row] = [it for it in rows if (it["experiment"], it["figure"]) == (experiment, figure)]
+    rows = simulator("goals", f"--only={name}", f"--runs={runs}", "--with-peer")
+    [row] = [it for it in rows if (it["experiment"], it["figure"]) == (name, figure)]
     return versus(*(math.inf if row[key] is None else row[key] for key in ("ours", "foca_2")))
-
-
-def printed_rows(command: str) -> list[list[str]]:
-    rows = re.findall(r"(?m)\| (.*) \|$", output(*command.split()))
-    return [row.split(" | ") for row in rows]
-
-
-def printed_by_test(target: str, name: str) -> list[list[str]]:
-    """Returns the rows that an ignored test prints."""
-    command = (
-        "cargo test --quiet --locked --config=profile.dev.package.foca-runtime.opt-level=1 "
-        f"--package foca-sim --package foca-sim-network --test {target} "
-        f"-- --ignored --nocapture --exact {name}"
-    )
-    return printed_rows(command)
 
 
 @table(PERFORMANCE, "| members | idle payload")
 def idle_core() -> Rows:
     for nodes in (10, 128, 1_000):
         yield [f"{nodes:,}", *compare(both("quiet", nodes, 1, is_slow=nodes > 128), BYTES)]
+
+
+@table(PERFORMANCE, "| preset | 20 members |", is_slow=True)
+def uplinks() -> Rows:
+    for preset, *rates in printed_by_test("--lib", "scenario::recovery_tests::measure_uplinks"):
+        yield [preset, *(f"{int(rate):,}" for rate in rates)]
+
+
+@sentence(PERFORMANCE, "start together: all have all tags, s | {} | {} |", is_slow=True)
+def cold_start() -> Rows:
+    command = "cargo run --quiet --locked --release --package benches --bin stack-node cold-start"
+    times = [float(run(*command.split(), "1000", str(seed)).stdout) for seed in range(1, 6)]
+    yield [number(statistics.median(times)), number(max(times))]
 
 
 @table(PERFORMANCE, "| simulated with `fast`")
@@ -191,30 +107,28 @@ def fast() -> Rows:
         yield [label, number(crash.figure(INFORMED, "median")), number(idle.figure(BYTES))]
 
 
-def silent_agents(silent: int, nodes: int, seeds: int) -> Runs:
-    changes = ("duration=400s", f"faults.crash.members.count={silent}")
-    return Runs("crash", nodes, seeds, changes, "agent")
-
-
-@table(PERFORMANCE, "| silent hosts | ours, simulated")
-def mass_failures() -> Rows:
-    for silent, nodes in [(2, 3), (3, 5), (4, 5), (8, 10), (15, 20), (18, 20)]:
-        runs = silent_agents(silent, nodes, 40)
-        yield [f"{silent} of {nodes}", median_and_worst(runs, LISTED), KEEP]
-
-
-@table(PERFORMANCE, "| time away |")
+@table(PERFORMANCE, "| time away |", is_slow=True)
 def seed_restart() -> Rows:
-    yield from printed_by_test("sim", "rollouts::seed_restart::measure_times")
+    yield from printed_by_test("--test=sim", "rollouts::seed_restart::measure_times")
 
 
-@table(PERFORMANCE, "| | 50 devices |")
+@table(PERFORMANCE, "| | 50 devices |", is_slow=True)
 def devices() -> Rows:
-    for _, *times in printed_by_test("sim", "rollouts::devices::measure_times"):
+    for _, *times in printed_by_test("--test=sim", "rollouts::devices::measure_times"):
         yield [KEEP, *times]
 
 
-@table(PERFORMANCE, "| members | convergence")
+@table(PERFORMANCE, "| bytes of heap per member |", is_slow=True)
+def memory() -> Rows:
+    yield from printed_by_report("memory")
+
+
+@table("benches/README.md", "| allocations per run |", is_slow=True)
+def allocations() -> Rows:
+    yield from printed_by_report("allocations")
+
+
+@table(PERFORMANCE, "| members | convergence", is_slow=True)
 def bootstrap() -> Rows:
     for nodes in (100, 1_000):
         row = [f"{nodes:,}"]
@@ -227,9 +141,9 @@ def bootstrap() -> Rows:
         yield row
 
 
-@table(PERFORMANCE, "| members | loss | miss a member")
+@table(PERFORMANCE, "| members | loss | miss a member", is_slow=True)
 def broadcasts() -> Rows:
-    rows = printed_by_test("interop", "broadcasts::measure")
+    rows = printed_by_test("--test=interop", "broadcasts::measure")
     for ours, theirs in zip(rows[::2], rows[1::2], strict=True):
         row = ours[:2]
         for pair in zip(ours[3:], theirs[3:], strict=True):
@@ -237,12 +151,12 @@ def broadcasts() -> Rows:
         yield row
 
 
-@table(PERFORMANCE, "| members | tags each")
+@table(PERFORMANCE, "| members | tags each", is_slow=True)
 def tags() -> Rows:
-    _, *rows = printed_rows("cargo run --quiet --locked --release --package benches -- --only tags")
+    rows = printed_by_report("tags")
     for _, ours in itertools.groupby(rows, key=lambda row: row[0]):
         yield from ours
-        # Chitchat's row does not depend on our code, and is slow to measure.
+        # Chitchat's row does not depend on our code, and varies from run to run.
         yield [KEEP] * len(rows[0])
 
 
@@ -275,7 +189,7 @@ def false_alarms() -> Rows:
         yield [label, *(cell for name in names for cell in compare(pair, name))]
 
 
-@table(PERFORMANCE, "| severe fault |")
+@table(PERFORMANCE, "| severe fault |", is_slow=True)
 def severe_faults() -> Rows:
     for label, scenario, changes in [
         ("32 members blocked", "blocked-crashes", ()),
@@ -283,7 +197,7 @@ def severe_faults() -> Rows:
         ("26 members lose 80 % of inbound packets", "lossy-crashes", ()),
         ("16 members need 300 ms per datagram", "slow-crashes", ("duration=180s",)),
     ]:
-        pair = both(scenario, 128, 5, *changes, is_slow=True)
+        pair = both(scenario, 128, 5, *changes)
         yield [
             label,
             *compare(pair, FIRST_DOWN, "median"),
@@ -311,10 +225,10 @@ def convergence() -> Rows:
     yield [label, *goal("joiner-128-loss-5", 20, "newcomer knows all, median, s"), "", ""]
 
 
-@table(PERFORMANCE, "| Down events per run")
+@table(PERFORMANCE, "| Down events per run", is_slow=True)
 def restarts() -> Rows:
     for label, scenario in [("leave", "rolling-restart"), ("crash", "rolling-crash-restart")]:
-        pair = both(scenario, 128, 3, is_slow=True)
+        pair = both(scenario, 128, 3)
         yield [
             f"members {label}, and restart",
             *compare(pair, "false Down: events"),
@@ -322,10 +236,10 @@ def restarts() -> Rows:
         ]
 
 
-@table(PERFORMANCE, "| 32 members are blocked for |")
+@table(PERFORMANCE, "| 32 members are blocked for |", is_slow=True)
 def pauses() -> Rows:
     changes = [(f"faults.block.for={seconds}s",) for seconds in (1, 2, 4, 8, 16, 32)]
-    columns = [Runs("blocked", 128, 3, change, is_slow=True) for change in changes]
+    columns = [Runs("blocked", 128, 3, change) for change in changes]
     for label, name in [
         ("false declarations", DECLARATIONS),
         ("any false Down in effect, s", "any false Down in effect, s"),
@@ -344,10 +258,17 @@ def presets() -> Rows:
         yield [KEEP, KEEP, *cells, f"{number(idle.figure(BYTES))} B/s", KEEP, KEEP]
 
 
+@sentence(OPERATING, "A lone survivor needs {} s to detect a crash, or {} s with `fast`")
+def lone_survivor() -> Rows:
+    pair = [Runs("killed-process", 2, 100, (f"preset={it}",), "agent") for it in ("lan", "fast")]
+    yield [number(runs.figure(INFORMED, "median")) for runs in pair]
+
+
 @table(OPERATING, "| silent hosts | median |")
 def lost_racks() -> Rows:
     for silent, nodes in [(1, 2), (12, 50), (25, 50)]:
-        runs = silent_agents(silent, nodes, 40)
+        changes = ("duration=400s", f"faults.crash.members.count={silent}")
+        runs = Runs("crash", nodes, 40, changes, "agent")
         yield [KEEP, *(f"{number(runs.figure(LISTED, it))} s" for it in ("median", "max"))]
 
 
@@ -377,51 +298,128 @@ def outages() -> Rows:
         yield row
 
 
-def merge(row: list[str], line: str) -> str:
-    """Formats a row, and takes the cells to keep from the page's line."""
-    stated = [cell.strip() for cell in line.split("|")[1:-1]]
-    stated += [""] * (len(row) - len(stated))
-    # Without the peer's figure, it is unknown whether ours is bold.
-    cells = [
-        old if KEEP in new or (options.quick and old == f"**{new}**") else new
-        for new, old in zip(row, stated, strict=False)
-    ]
-    return "|" + "".join(f" {cell} |" if cell else " |" for cell in cells)
+@sentence(OPERATING, 'So `"0s"` detects one in {} s')
+def no_tolerance() -> Rows:
+    yield [number(Runs("crash", 50, 100, ("pause_tolerance=0s",)).figure(INFORMED, "median"))]
 
 
-def check(table: Table) -> bool:
-    """Returns whether the table is current, or renews it."""
-    rows = list(table.rows())
-    path = ROOT / table.page
-    lines = path.read_text().split("\n")
-    headers = [index for index, line in enumerate(lines) if line.startswith(table.header)]
-    if len(headers) != 1 or not rows:
-        sys.exit(f"{table.name}: expected rows, and one line in {table.page} like {table.header}")
+@sentence(
+    "docs/METADATA.md",
+    "from {} B/s, as with an hourly one, to {} B/s, and fifty such jobs to {} B/s",
+    is_slow=True,
+)
+def job_traffic() -> Rows:
+    [rates] = printed_by_test("--test=sim", "job_traffic::measure")
+    yield [number(int(rate)) for rate in rates]
 
-    start = headers[0] + 2
-    end = lines.index("", start)
-    stated = lines[start:end]
-    measured = [
-        merge(row, line) for row, line in zip(rows, stated + [""] * len(rows), strict=False)
-    ]
+
+@table("docs/SIMULATOR.md", "| | `agent` level |")
+def fidelity() -> Rows:
+    """The same runs as in `tests/e2e/test_fidelity.py`, which measures the other column."""
+    half = list(range(10, 20))
+    split = f"faults=[{{ kind='partition', within='5s', for='15s', members.index={half} }}]"
+    for scenario, changes, name in [
+        ("quiet", ("duration=40s",), BYTES),
+        ("killed-process", (), LISTED),
+        ("crash", (), LISTED),
+        ("partition", (split,), LISTED),
+    ]:
+        runs = Runs(scenario, 20, 15, ("warm_up=15s", *changes), "agent", scenario == "partition")
+        yield [KEEP, number(runs.figure(name, "median")), KEEP]
+
+
+def shared_map_rows(columns: int) -> Rows:
+    """Yields one of the benchmark's two tables. The page words the first three columns itself."""
+    command = "cargo bench --quiet --locked --package shared-map --profile dev --bench figures"
+    command += " --config=profile.dev.package.foca-runtime.opt-level=1"
+    for row in [row for row in printed_rows(command) if len(row) == columns][1:]:
+        yield [KEEP, KEEP, KEEP, *row[3:]]
+
+
+@table(SHARED_MAP, "| members | entries |", is_slow=True)
+def shared_map() -> Rows:
+    return shared_map_rows(9)
+
+
+@table(SHARED_MAP, "| members | uplink |", is_slow=True)
+def shared_map_uplinks() -> Rows:
+    return shared_map_rows(6)
+
+
+def reproduced(name: str, row: str, column: str = "ours") -> float:
+    return experiment(name).rows[row][column]
+
+
+@table(PAPERS, "| experiment |", is_slow=True)
+def papers() -> Rows:
+    for name in [
+        *("swim-detection", "swim-worst-case", "swim-load", "swim-infection", "swim-suspicion"),
+        *("demers-rumors", "rapid-conflicts", "rapid-crash", "rapid-one-way-cut"),
+        *("lifeguard-latency", "lifeguard-false-positives", "lifeguard-tuning"),
+    ]:
+        yield [f"`{name}`", KEEP, "holds" if experiment(name).holds else "**misses**"]
+
+
+@table(PAPERS, "| `lifeguard-latency`", is_slow=True)
+def lifeguard_latency() -> Rows:
+    def percentiles(row: str, column: str) -> str:
+        values = (reproduced("lifeguard-latency", row.format(it), column) for it in (50, 99, 99.9))
+        return ", ".join(f"{value:.2f}" for value in values)
+
+    for what, model in [
+        ("first report", percentiles("SWIM: first report, {} %, closed form, s", "published")),
+        ("all informed", ""),
+    ]:
+        row = f"SWIM: {what}, {{}} %, s"
+        yield [KEEP, percentiles(row, "published"), percentiles(row, "ours"), model]
+
+
+def false_positives(row: str) -> list[str]:
+    """Returns the published and the simulated value, with three digits."""
+    values = (reproduced("lifeguard-false-positives", row, it) for it in ("published", "ours"))
+    return [f"{value:#.3g}".rstrip(".") for value in values]
+
+
+@table(PAPERS, "| `lifeguard-false-positives`,", is_slow=True)
+def lifeguard_false_positives() -> Rows:
+    yield [KEEP, *false_positives("SWIM: FP per run")]
+    for variant in ("LHA-Probe", "LHA-Suspicion", "Buddy System", "Lifeguard"):
+        yield [KEEP, *false_positives(f"{variant}: FP, % of SWIM")]
+    yield [KEEP, *false_positives("Buddy System: FP-, % of SWIM")]
+
+
+for path in sorted((ROOT / "docs/plots").glob("*.svg")):
+    plot(f"{path.stem}-plot", path, lambda name=path.stem: experiment(name).plot)
+
+
+def check(figures: Figures) -> bool:
+    """Returns whether the figures are current, or renews them."""
+    rows = list(figures.rows())
+    if not rows:
+        sys.exit(f"{figures.name}: nothing was measured")
+    path = ROOT / figures.page
+    stated = path.read_text()
+    try:
+        measured = figures.fill(stated, rows)
+    except NotFound as missing:
+        sys.exit(f"{figures.name}: {figures.page} must have {missing}")
     if measured == stated:
         return True
 
-    print(
-        f"{table.page}:{start - 1}: the table {table.name} {'was' if options.renew else 'is'} stale"
-    )
-    print(*(f"  - {line}" for line in stated if line not in measured), sep="\n")
-    print(*(f"  + {line}" for line in measured if line not in stated), sep="\n", flush=True)
+    print(f"{figures.page}: {figures.name} {'was' if options.renew else 'is'} stale", flush=True)
+    if path.suffix == ".md":
+        changes = difflib.ndiff(stated.split("\n"), measured.split("\n"))
+        print(*(f"  {line}" for line in changes if line[0] in "+-"), sep="\n", flush=True)
     if options.renew:
-        path.write_text("\n".join(lines[:start] + measured + lines[end:]))
+        path.write_text(measured)
     return options.renew
 
 
 def main() -> int:
-    names = [table.name for table in TABLES]
+    names = [figures.name for figures in FIGURES]
     parser = argparse.ArgumentParser(
         description=__doc__,
-        epilog=f"tables: {' '.join(names)}",
+        epilog=f"names: {' '.join(names)}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     mode = parser.add_mutually_exclusive_group()
@@ -430,14 +428,16 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.parse_args(namespace=options)
     if unknown := set(options.names) - set(names):
-        parser.error(f"no table is named {', '.join(sorted(unknown))}")
+        parser.error(f"no figures are named {', '.join(sorted(unknown))}")
 
-    selected = [it for it in TABLES if it.name in (options.names or names)]
+    selected = [it for it in FIGURES if it.name in (options.names or names)]
     if options.quick:
-        selected = [it for it in selected if it.name not in NEED_A_BUILD]
-    if all([check(table) for table in selected]):
+        if slow := [it.name for it in selected if it.is_slow and it.name in options.names]:
+            parser.error(f"--quick does not check {', '.join(slow)}")
+        selected = [it for it in selected if not it.is_slow]
+    if all([check(figures) for figures in selected]):
         return 0
-    print("Run `ci/simulation/figures.py --renew NAME...`, and correct the text around each table.")
+    print("Run `ci/simulation/figures.py --renew NAME...`, and correct the text around them.")
     return 1
 
 

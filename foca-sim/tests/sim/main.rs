@@ -5,6 +5,7 @@ mod cli;
 mod custom_members;
 mod graceful_leave;
 mod huge_pages;
+mod job_traffic;
 mod key_rotation;
 mod levels;
 mod nearest;

@@ -245,16 +245,19 @@ fn uplink_for_a_cold_start(preset: &str, size: usize) -> u64 {
     rate.expect("a sufficient rate")
 }
 
-/// The table in `docs/PERFORMANCE.md`. `FOCA_MEMBERS_MAX` adds the sizes that take minutes.
 #[test]
 fn documented_uplink_suffices_for_a_cold_start() {
-    let max = std::env::var("FOCA_MEMBERS_MAX").map_or(20, |n| n.parse().expect("a number"));
-    for (preset, rates) in [("lan", [256, 512, 1_024]), ("wan", [32, 128, 256])] {
-        let sizes = [20, 60, 200].into_iter().filter(|size| *size <= max);
-        for (size, documented) in sizes.zip(rates) {
-            let rate = uplink_for_a_cold_start(preset, size);
-            println!("{preset}, {size} members: {rate} kbit/s");
-            assert!(rate <= documented);
-        }
+    for (preset, documented) in [("lan", 128), ("wan", 32)] {
+        let rate = uplink_for_a_cold_start(preset, 20);
+        assert!(rate <= documented, "{preset}: {rate} kbit/s");
+    }
+}
+
+#[test]
+#[ignore = "prints the figures of docs/PERFORMANCE.md"]
+fn measure_uplinks() {
+    for preset in ["lan", "wan"] {
+        let rates = [20, 60, 200].map(|size| uplink_for_a_cold_start(preset, size).to_string());
+        println!("| `{preset}` | {} |", rates.join(" | "));
     }
 }
