@@ -346,25 +346,21 @@ def shared_map_uplinks() -> Rows:
     return shared_map_rows(6)
 
 
-def reproduced(name: str, row: str, column: str = "ours") -> float:
-    return experiment(name).rows[row][column]
-
-
 @table(PAPERS, "| experiment |", is_slow=True)
 def papers() -> Rows:
     for name in [
         *("swim-detection", "swim-worst-case", "swim-load", "swim-infection", "swim-suspicion"),
         *("demers-rumors", "rapid-conflicts", "rapid-crash", "rapid-one-way-cut"),
-        *("lifeguard-latency", "lifeguard-false-positives", "lifeguard-tuning"),
+        *("lifeguard-latency", "lifeguard-tuning"),
     ]:
         yield [f"`{name}`", KEEP, "holds" if experiment(name).holds else "**misses**"]
 
 
-@table(PAPERS, "| `lifeguard-latency`", is_slow=True)
+@table(PAPERS, "| `lifeguard-latency`, SWIM", is_slow=True)
 def lifeguard_latency() -> Rows:
     def percentiles(row: str, column: str) -> str:
-        values = (reproduced("lifeguard-latency", row.format(it), column) for it in (50, 99, 99.9))
-        return ", ".join(f"{value:.2f}" for value in values)
+        rows = experiment("lifeguard-latency").rows
+        return ", ".join(f"{rows[row.format(it)][column]:.2f}" for it in (50, 99, 99.9))
 
     for what, model in [
         ("first report", percentiles("SWIM: first report, {} %, closed form, s", "published")),
@@ -372,20 +368,6 @@ def lifeguard_latency() -> Rows:
     ]:
         row = f"SWIM: {what}, {{}} %, s"
         yield [KEEP, percentiles(row, "published"), percentiles(row, "ours"), model]
-
-
-def false_positives(row: str) -> list[str]:
-    """Returns the published and the simulated value, with three digits."""
-    values = (reproduced("lifeguard-false-positives", row, it) for it in ("published", "ours"))
-    return [f"{value:#.3g}".rstrip(".") for value in values]
-
-
-@table(PAPERS, "| `lifeguard-false-positives`,", is_slow=True)
-def lifeguard_false_positives() -> Rows:
-    yield [KEEP, *false_positives("SWIM: FP per run")]
-    for variant in ("LHA-Probe", "LHA-Suspicion", "Buddy System", "Lifeguard"):
-        yield [KEEP, *false_positives(f"{variant}: FP, % of SWIM")]
-    yield [KEEP, *false_positives("Buddy System: FP-, % of SWIM")]
 
 
 for path in sorted((ROOT / "docs/plots").glob("*.svg")):
