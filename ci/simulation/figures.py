@@ -7,12 +7,14 @@
     ci/simulation/figures.py NAME...    only these, and prints the commands that it runs
 
 FOCA_SIM selects a prebuilt simulator, which needs the feature `peers` unless `--quick` is given.
+The firmware's figures need QEMU and the target `thumbv7m-none-eabi`.
 """
 
 import argparse
 import difflib
 import itertools
 import math
+import re
 import statistics
 import sys
 
@@ -126,6 +128,29 @@ def memory() -> Rows:
 @table("benches/README.md", "| allocations per run |", is_slow=True)
 def allocations() -> Rows:
     yield from printed_by_report("allocations")
+
+
+@table(PERFORMANCE, "| | flash |", is_slow=True)
+def firmware() -> Rows:
+    # Flash and stack depend on the compiler's version.
+    for _, _, small, _, large, _ in printed_rows("examples/firmware/sizes")[1:5]:
+        yield [KEEP, KEEP, small, KEEP, large, KEEP]
+
+
+@table("foca-meta/README.md", "| the member receives |", is_slow=True)
+def metadata_heap() -> Rows:
+    for _, heap in printed_rows("examples/firmware/sizes")[6:]:
+        yield [KEEP, f"{int(heap) / 1_000:.0f} kB"]
+
+
+@table(PERFORMANCE, "| bytes of heap (with", is_slow=True)
+def firmware_outage() -> Rows:
+    # A fixed key, because the peaks vary a little with it.
+    key = bytes(range(32)).hex()
+    for secret in ("--unset=FOCA_SECRET", f"FOCA_SECRET={key}"):
+        report = run("env", secret, "examples/firmware/check-heap").stdout
+        peaks = re.findall(r"local: peak (\d+) B, with fragmentation (\d+) B", report)
+        yield [KEEP, *(f"{peak} ({fragmented})" for peak, fragmented in peaks)]
 
 
 @table(PERFORMANCE, "| members | convergence", is_slow=True)
