@@ -399,6 +399,16 @@ for path in sorted((ROOT / "docs/plots").glob("*.svg")):
     plot(f"{path.stem}-plot", path, lambda name=path.stem: experiment(name).plot)
 
 
+def is_on_page(figures: Figures) -> bool:
+    """Returns whether the page has the table or sentence, without measuring anything."""
+    try:
+        figures.fill((ROOT / figures.page).read_text(), [[KEEP]])
+    except NotFound as missing:
+        print(f"{figures.name}: {figures.page} must have {missing}")
+        return False
+    return True
+
+
 def check(figures: Figures) -> bool:
     """Returns whether the figures are current, or renews them."""
     rows = list(figures.rows())
@@ -406,10 +416,7 @@ def check(figures: Figures) -> bool:
         sys.exit(f"{figures.name}: nothing was measured")
     path = ROOT / figures.page
     stated = path.read_text()
-    try:
-        measured = figures.fill(stated, rows)
-    except NotFound as missing:
-        sys.exit(f"{figures.name}: {figures.page} must have {missing}")
+    measured = figures.fill(stated, rows)
     if measured == stated:
         return True
 
@@ -442,6 +449,10 @@ def main() -> int:
         if slow := [it.name for it in selected if it.is_slow and it.name in options.names]:
             parser.error(f"--quick does not check {', '.join(slow)}")
         selected = [it for it in selected if not it.is_slow]
+
+    # All of them, so that the gate also notices a slow table whose heading has changed.
+    if not all([is_on_page(figures) for figures in FIGURES]):
+        return 1
     if all([check(figures) for figures in selected]):
         return 0
     print("Run `ci/simulation/figures.py --renew NAME...`, and correct the text around them.")
