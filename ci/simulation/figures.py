@@ -14,7 +14,9 @@ import argparse
 import difflib
 import itertools
 import math
+import os
 import re
+import shutil
 import statistics
 import sys
 
@@ -204,7 +206,7 @@ def false_alarms() -> Rows:
         ("10 % packet loss", both("loss-10", 128, 3)),
         ("25 % packet loss", both("loss-25", 128, 3, is_slow=True)),
         ("the same, 3 members", both("loss-25", 3, 20)),
-        ("32 members blocked for 2 s at a time", both("blocked", 128, 3, is_slow=True)),
+        ("32 members blocked for 2.05 s at a time", both("blocked", 128, 3, is_slow=True)),
         ("the same, 1 of 3 members", both("blocked", 3, 20, "faults.block.members.count=1")),
         ("8 members need 100 ms per datagram", both("slow-100ms", 128, 3)),
         ("1 of 100 needs 150 ms", both("slow-100ms", 100, 3, *one_slow)),
@@ -402,7 +404,7 @@ for path in sorted((ROOT / "docs/plots").glob("*.svg")):
 def is_on_page(figures: Figures) -> bool:
     """Returns whether the page has the table or sentence, without measuring anything."""
     try:
-        figures.fill((ROOT / figures.page).read_text(), [[KEEP]])
+        figures.place.find((ROOT / figures.page).read_text())
     except NotFound as missing:
         print(f"{figures.name}: {figures.page} must have {missing}")
         return False
@@ -416,7 +418,11 @@ def check(figures: Figures) -> bool:
         sys.exit(f"{figures.name}: nothing was measured")
     path = ROOT / figures.page
     stated = path.read_text()
-    measured = figures.fill(stated, rows)
+    try:
+        measured = figures.place.fill(stated, rows)
+    except NotFound as missing:
+        print(f"{figures.name}: edit {figures.page} first, which must have {missing}", flush=True)
+        return False
     if measured == stated:
         return True
 
@@ -443,20 +449,24 @@ def main() -> int:
     parser.parse_args(namespace=options)
     if unknown := set(options.names) - set(names):
         parser.error(f"no figures are named {', '.join(sorted(unknown))}")
-
-    selected = [it for it in FIGURES if it.name in (options.names or names)]
-    if options.quick:
-        if slow := [it.name for it in selected if it.is_slow and it.name in options.names]:
-            parser.error(f"--quick does not check {', '.join(slow)}")
-        selected = [it for it in selected if not it.is_slow]
+    if options.quick and options.names:
+        parser.error("--quick skips some figures of a table, so omit it to check one by name")
+    if "FOCA_SIM" in os.environ:
+        if not (program := shutil.which(os.environ["FOCA_SIM"])):
+            parser.error("FOCA_SIM names no program: unset it, and the simulator is built")
+        # Commands run in the repository's root.
+        os.environ["FOCA_SIM"] = os.path.abspath(program)
 
     # All of them, so that the gate also notices a slow table whose heading has changed.
     if not all([is_on_page(figures) for figures in FIGURES]):
         return 1
-    if all([check(figures) for figures in selected]):
-        return 0
-    print("Run `ci/simulation/figures.py --renew NAME...`, and correct the text around them.")
-    return 1
+
+    selected = [it for it in FIGURES if it.name in (options.names or names)]
+    if not all([check(it) for it in selected if not (options.quick and it.is_slow)]):
+        print("Run `ci/simulation/figures.py --renew NAME...`, and correct the text around them.")
+        return 1
+    print("The quick figures are current." if options.quick else "The figures are current.")
+    return 0
 
 
 if __name__ == "__main__":

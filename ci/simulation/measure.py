@@ -25,7 +25,8 @@ options = argparse.Namespace()
 @functools.cache
 def run(*command: str, statuses: tuple[int, ...] = (0,)) -> subprocess.CompletedProcess[str]:
     if options.names:
-        print("$", shlex.join(command), file=sys.stderr)
+        # Without `--json`, the simulator prints a table for the reader.
+        print("$", shlex.join(it for it in command if it != "--json"), file=sys.stderr)
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     if result.returncode not in statuses:
         sys.exit(f"{shlex.join(command)} failed:\n{result.stdout}{result.stderr}")
