@@ -39,6 +39,7 @@ struct Phase {
     since: Instant,
     /// The candidates that are running and not cut off, each with its start.
     in_touch: BTreeSet<(u16, Instant)>,
+    /// The hosts that miss receipts. Under packet loss, a paused one is as slow to catch up.
     cut_off: Vec<u16>,
 }
 
@@ -91,7 +92,9 @@ impl Search {
 
     fn pass(&mut self, time: Duration) {
         let mut hosts = BTreeSet::new();
+        let mut cut_off = self.cut_off.clone();
         for (host, process) in &self.cluster.processes {
+            cut_off.extend((process.is_paused && self.is_lossy).then_some(host));
             if !(process.is_paused || self.cut_off.contains(host) || self.drained.contains(host)) {
                 hosts.insert((*host, self.starts[host]));
             }
@@ -99,7 +102,7 @@ impl Search {
         self.phases.push(Phase {
             since: self.cluster.net.now(),
             in_touch: hosts,
-            cut_off: self.cut_off.clone(),
+            cut_off,
         });
         self.cluster.run(time);
     }
