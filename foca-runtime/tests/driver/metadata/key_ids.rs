@@ -27,7 +27,9 @@ fn query(net: &Net, from: &mut Member, to: &mut Member, name: &str) -> Result<Va
     let (node, peer) = (from.handle.clone(), to.handle.identity());
     let members = &mut [from, to];
     net.run(members, 10 * SECOND);
-    let response = net.wait(members, 9 * SECOND, node.query(&peer, name, b"", SECOND))?;
+    // Without a clock, the timeout starts at the driver's last poll, up to a probe period ago.
+    let query = node.query(&peer, name, b"", 3 * SECOND);
+    let response = net.wait(members, 9 * SECOND, query)?;
     Ok(serde_json::from_slice(&response).expect("JSON"))
 }
 
