@@ -392,7 +392,7 @@ fn candidate_that_has_not_lost_its_lead_steps_down_without_backing_off() {
 
     // In about one run of seven, the second candidate starts its pings only once it is first.
     ticks.sort_unstable();
-    assert!(ticks[ticks.len() / 3] < 120, "{ticks:?}");
+    assert!(ticks[ticks.len() / 2] < 120, "{ticks:?}");
 }
 
 /// Rule: LEAD-8

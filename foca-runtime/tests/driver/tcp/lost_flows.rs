@@ -342,9 +342,10 @@ fn faults_cost_healthy_connections_few_dials() {
         pairs.push(redials_max(&[first, Outage], seed + 2));
     }
 
-    // Two faulty members can keep each other from being exempt, so only the mean has a bound.
+    // Two faulty members can keep each other from being exempt, so a single pair can cost more.
     let mean = pairs.iter().sum::<usize>() as f64 / pairs.len() as f64;
     assert!(mean <= 3.5, "{pairs:?}");
+    assert!(pairs.iter().all(|redials| *redials <= 8), "{pairs:?}");
 }
 
 /// Earlier faults must not use up the doubt that a later one needs.
