@@ -128,6 +128,25 @@ fn missing_keys_are_named_as_in_the_file() {
 }
 
 #[test]
+fn http_host_is_one_name() {
+    for (host, is_valid) in [
+        ("db1.example", true),
+        ("db_1-a:7947", true),
+        ("[fd00::1]:7947", true),
+        ("http://db1.example", false),
+        ("db1,db2", false),
+        ("db1 db2", false),
+        ("*", false),
+        ("*.example", false),
+    ] {
+        let file = format!("bind = '127.0.0.1:0'\nhttp = '127.0.0.1:0'\nhttp-host = '{host}'");
+        let (code, text) = check_as_service("http-host", &file);
+        assert_eq!(code, Some(if is_valid { 0 } else { 2 }), "{host}: {text}");
+        assert_eq!(text.contains("expected one host name"), !is_valid, "{text}");
+    }
+}
+
+#[test]
 fn flag_may_rely_on_a_key_of_the_file() {
     let path = directory("flag-with-file").join("agent.toml");
     let check = |keys: &str, flag: &str| {
