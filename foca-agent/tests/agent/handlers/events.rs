@@ -1,7 +1,7 @@
 //! Event handlers of running agents.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use serde_json::Value;
@@ -198,6 +198,47 @@ fn stop_lets_handlers_continue_and_logs_the_lost_runs() {
     ] {
         assert_eq!(log.matches(lost).count(), 1, "{lost}: {log}");
     }
+}
+
+/// Stops an agent while its handler runs `script`, which must create the file `started`. Returns the
+/// agent's directory and its log.
+fn stop_during(test: &str, script: &str) -> (PathBuf, String) {
+    let directory = directory(test);
+    fs::write(directory.join("script"), script).expect("a file");
+    let mut run = command(&["run", "127.0.0.1:0", "--control=none"]);
+    // The shell of the handler itself has no trap, and so exits before the script.
+    run.arg("--handler=member-join=sh script >/dev/null; true");
+    run.current_dir(&directory);
+    let agent = Agent::spawn(run, directory.join("list"));
+    agent.wait_until(TIMEOUT, "the handler runs", || {
+        directory.join("started").exists().then_some(())
+    });
+    agent.signal("TERM");
+    let (code, log) = agent.wait_for_exit(TIMEOUT);
+    assert_eq!(code, Some(0), "{log}");
+    assert!(log.contains("is terminated for member-join"), "{log}");
+    (directory, log)
+}
+
+#[test]
+fn stop_waits_for_the_cleanup_of_a_terminated_handler() {
+    // Each SIGTERM adds a line, and only a running agent can log the exit.
+    let script =
+        "trap 'sleep 0.3; echo cleaned >>notes' TERM; touch started; sleep 60 & wait; sleep 0.2";
+    let (directory, log) = stop_during("handler-cleanup", script);
+    let notes = fs::read_to_string(directory.join("notes"));
+    assert_eq!(notes.expect("the cleanup has ended"), "cleaned\n");
+    assert!(log.contains("failed with exit code 143"), "{log}");
+}
+
+#[test]
+fn stop_gives_up_on_a_handler_that_ignores_sigterm() {
+    // It outlasts the agent, but not the test.
+    let script =
+        "trap '' TERM; touch started; for i in $(seq 600); do test -e end || sleep 0.1; done";
+    let (directory, log) = stop_during("handler-no-cleanup", script);
+    fs::write(directory.join("end"), "").expect("a file");
+    assert!(!log.contains("failed with exit code"), "{log}");
 }
 
 #[test]
