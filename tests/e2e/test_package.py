@@ -13,7 +13,7 @@ from support.environment import ROOT
 
 pytestmark = pytest.mark.needs("dpkg", "git", "ldd")
 
-RELEASES = {"0.1.20": "c211bde4", "0.2.0": "fae95ccc"}
+RELEASES = {"0.1.20": "c211bde4", "0.2.0": "fae95ccc", "0.2.1": "c7636525"}
 CURRENT = "99"
 EDITED = 'bind = "0.0.0.0"\nannounce = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]\n'
 
@@ -57,7 +57,7 @@ class Host:
         self.directory = directory
         self.root = directory / "root"
         self.config = self.root / "etc/foca/agent.toml"
-        for name in ("sh", "install", "rm", "rmdir"):
+        for name in ("sh", "cp", "install", "rm", "rmdir"):
             program = shutil.which(name)
             assert program
             self.copy(program, f"bin/{name}")
@@ -65,7 +65,7 @@ class Host:
                 self.copy(library, library[1:])
         # The user `foca` and its home exist.
         write(self.root / "bin/getent", "#!/bin/sh\n", 0o755)
-        for path in ("dev", "var/lib/foca", "var/lib/dpkg/info", "var/lib/dpkg/updates"):
+        for path in ("dev", "run", "var/lib/foca", "var/lib/dpkg/info", "var/lib/dpkg/updates"):
             (self.root / path).mkdir(parents=True)
 
     def copy(self, path: str, target: str) -> None:
@@ -138,6 +138,24 @@ def test_default_is_copied_once_and_stays_until_a_purge(host: Host) -> None:
     host.install(CURRENT)
     assert host.config.read_text() == EDITED
     host.purge()
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_linked_directory_outlasts_upgrade_and_purge(host: Host, release: str) -> None:
+    target = host.root / "srv/foca"
+    target.mkdir(parents=True)
+    (host.root / "etc").mkdir(exist_ok=True)
+    host.config.parent.symlink_to("../srv/foca")
+    host.install(release)
+    host.config.write_text(EDITED)
+    for version, *options in ([CURRENT], [CURRENT], [release, rollback_option()], [CURRENT]):
+        host.install(version, *options)
+        assert host.config.parent.readlink() == Path("../srv/foca"), version
+        assert (target / "agent.toml").read_text() == EDITED, version
+    assert not list((host.root / "run").iterdir())
+
+    host.dpkg("--purge", "foca-agent")
+    assert host.config.parent.is_symlink() and not (target / "agent.toml").exists()
 
 
 def test_dangling_link_is_kept(host: Host) -> None:
