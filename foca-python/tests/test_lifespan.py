@@ -1,9 +1,11 @@
 """ASGI lifespan integration."""
 
 import asyncio
+from collections.abc import Callable
 
 import foca_cluster
 import pytest
+from conftest import Program
 from fastapi import FastAPI
 from foca_cluster import Node
 
@@ -65,6 +67,37 @@ def test_task_restarts_whatever_it_raised(error: type[BaseException]) -> None:
 
     asyncio.run(main())
     assert len(runs) == 2
+
+
+FAILS_WITH_A_QUERY = """
+# The query must fail without the help of a restart or of the cycle collector.
+import gc
+gc.disable()
+foca_cluster._lifespan.RESTART_DELAY_MIN = 600
+
+async def work(node):
+    async for query in node.queries():
+        print("received", query.name)
+        raise ValueError
+
+async def main():
+    async with foca_cluster.lifespan(lambda: foca_cluster.join("127.0.0.1:0"), work)(None) as state:
+        addr = state["node"].addr
+        async with foca_cluster.join("127.0.0.1:0", seeds=[addr]) as sender:
+            await sender.wait_for_members(2, timeout=20)
+            try:
+                await sender.query(addr, "load", timeout=20)
+            except Exception as error:
+                print(type(error).__name__)
+
+asyncio.run(main())
+"""
+
+
+def test_failed_task_fails_its_query(python: Callable[..., Program]) -> None:
+    # In another process, because pytest keeps each logged exception, and with it the query.
+    out, errors = python(FAILS_WITH_A_QUERY).communicate(timeout=60)
+    assert out == "received load\nUnansweredError\n", errors
 
 
 def test_task_restarts_after_an_election_on_a_node_of_its_own() -> None:
