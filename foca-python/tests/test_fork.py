@@ -265,6 +265,22 @@ node.election(quorum=1, role="worker").every(3600, abs, timeout=600)
 in_child(node.leave)
 """
 
+# After the C function `fork`, the parent's threads seem to run forever, so each wait for one lasts
+# until its timeout. Here they count as stopped, so the child prints the waits instead.
+PARENT_HAS_A_LOG_THREAD = """
+import threading
+
+def work():
+    global own, threads
+    own = join()
+    threads = threading.enumerate()
+    threading.Thread.join = lambda thread, timeout: print(thread in inherited)
+
+node = join()
+inherited = threading.enumerate()
+in_child(work)
+"""
+
 # The daemon's files get the numbers of all descriptors that it has closed.
 DAEMON = """
 def work():
@@ -285,6 +301,7 @@ in_child(work)
     [
         pytest.param(JOINS, "2\n", id="joins"),
         pytest.param(PARENT_HAS_A_JOB, "", id="waits for no job of its parent"),
+        pytest.param(PARENT_HAS_A_LOG_THREAD, "False\n", id="waits only for its own log"),
         pytest.param(DAEMON, "True\n", id="keeps reopened files"),
     ],
 )
