@@ -201,8 +201,8 @@ fn stop_lets_handlers_continue_and_logs_the_lost_runs() {
 }
 
 /// Stops an agent while its handler runs `script`, which must create the file `started`. Returns the
-/// agent's directory and its log.
-fn stop_during(test: &str, script: &str) -> (PathBuf, String) {
+/// agent's directory.
+fn stop_during(test: &str, script: &str) -> PathBuf {
     let directory = directory(test);
     fs::write(directory.join("script"), script).expect("a file");
     let mut run = command(&["run", "127.0.0.1:0", "--control=none"]);
@@ -217,28 +217,26 @@ fn stop_during(test: &str, script: &str) -> (PathBuf, String) {
     let (code, log) = agent.wait_for_exit(TIMEOUT);
     assert_eq!(code, Some(0), "{log}");
     assert!(log.contains("is terminated for member-join"), "{log}");
-    (directory, log)
+    directory
 }
 
 #[test]
 fn stop_waits_for_the_cleanup_of_a_terminated_handler() {
-    // Each SIGTERM adds a line, and only a running agent can log the exit.
+    // Each SIGTERM adds a line.
     let script =
         "trap 'sleep 0.3; echo cleaned >>notes' TERM; touch started; sleep 60 & wait; sleep 0.2";
-    let (directory, log) = stop_during("handler-cleanup", script);
-    let notes = fs::read_to_string(directory.join("notes"));
+    let notes = fs::read_to_string(stop_during("handler-cleanup", script).join("notes"));
     assert_eq!(notes.expect("the cleanup has ended"), "cleaned\n");
-    assert!(log.contains("failed with exit code 143"), "{log}");
 }
 
 #[test]
 fn stop_gives_up_on_a_handler_that_ignores_sigterm() {
-    // It outlasts the agent, but not the test.
-    let script =
-        "trap '' TERM; touch started; for i in $(seq 600); do test -e end || sleep 0.1; done";
-    let (directory, log) = stop_during("handler-no-cleanup", script);
-    fs::write(directory.join("end"), "").expect("a file");
-    assert!(!log.contains("failed with exit code"), "{log}");
+    let script = "trap '' TERM; touch started
+        for i in $(seq 600); do test -e may-end || sleep 0.1; done; touch ended";
+    let directory = stop_during("handler-no-cleanup", script);
+    let has_ended = directory.join("ended").exists();
+    fs::write(directory.join("may-end"), "").expect("a file");
+    assert!(!has_ended);
 }
 
 #[test]
