@@ -4,7 +4,6 @@ use std::fmt;
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, Instant, NoBroadcasts};
 
 use crate::election::record::JOB_RECEIPTS_MAX;
-use crate::jobs::job::{Job, Progress};
+use crate::jobs::job::Job;
 use crate::jobs::scheduler::Scheduler;
 use crate::notify::Watch;
 use crate::{Addressable, Election, Handle, NodeId};
@@ -156,10 +155,10 @@ where
             }
             let wall = state.engine.node.unix_time();
             let mut job = Job::new(name.to_owned(), period.as_secs(), timeout, wall);
-            job.election = Arc::downgrade(&election.spec);
+            job.configure(&election.spec, timeout);
             state.run_scheduler = Some(Handle::run_scheduler);
-            state.engine.scheduler.due = Some(now);
-            if state.engine.scheduler.schedule.jobs.len() >= JOB_RECEIPTS_MAX {
+            state.engine.scheduler.wake(now);
+            if state.engine.scheduler.jobs().len() >= JOB_RECEIPTS_MAX {
                 state.stats.job_receipts_omitted += 1;
                 tracing::warn!(
                     "a change of leader can lose or repeat ticks of job {name}, because this member \
@@ -183,7 +182,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Ticks<I, C, B> {
         if self.has_ended.poll_until(cx, |ended| *ended).is_ready() {
             return Poll::Ready(None);
         }
-        match self.with_job(Job::take) {
+        match self.with_job(Job::take).flatten() {
             Some(tick) => Poll::Ready(Some(tick)),
             None => Poll::Pending,
         }
@@ -192,7 +191,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Ticks<I, C, B> {
     /// Reports the end of the current run.
     pub fn finish(&self, has_failed: bool) {
         self.command(|scheduler, now| {
-            if let Some(job) = scheduler.schedule.jobs.get_mut(&self.id) {
+            if let Some(job) = scheduler.job_mut(self.id) {
                 job.on_finished(now, has_failed);
             }
         });
@@ -200,48 +199,43 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Ticks<I, C, B> {
 
     /// Lets a leave proceed without waiting for the current run.
     pub fn detach(&self) {
-        self.with_job(|job, _| job.run.as_mut().map(|run| run.is_detached = true));
+        self.with_job(|job, _| job.detach());
     }
 
     /// Changes the job's election and timeout. It remembers which ticks have run.
     pub fn reconfigure(&self, election: &Election<I, C, B>, timeout: Duration) {
         self.command(|scheduler, _| {
-            if let Some(job) = scheduler.schedule.jobs.get_mut(&self.id) {
-                job.timeout = timeout;
-                job.election = Arc::downgrade(&election.spec);
+            if let Some(job) = scheduler.job_mut(self.id) {
+                job.configure(&election.spec, timeout);
             }
         });
     }
 
     /// Removes the job, so that no run starts, and a leave waits for none.
     pub fn remove(&self) {
-        self.command(|scheduler, _| {
-            if let Some(job) = scheduler.schedule.jobs.remove(&self.id) {
-                job.abandon();
-            }
-        });
+        self.command(|scheduler, _| scheduler.remove(self.id));
     }
 
     /// Is ready once the current run has timed out, or the node has stopped.
     fn poll_cancelled(&self, cx: &mut Context<'_>) -> Poll<()> {
         let ended = self.has_ended.poll_until(cx, |ended| *ended);
-        if self.with_job(|job, _| Some(job.run?.progress)) == Some(Progress::TimedOut) {
+        if self.with_job(|job, _| job.has_timed_out()) == Some(true) {
             return Poll::Ready(());
         }
         ended
     }
 
-    fn with_job<R>(&self, access: impl FnOnce(&mut Job<I>, Instant) -> Option<R>) -> Option<R> {
+    fn with_job<R>(&self, access: impl FnOnce(&mut Job<I>, Instant) -> R) -> Option<R> {
         let shared = self.node.shared();
         let (mut state, now) = shared.lock_at(shared.now());
-        access(state.engine.scheduler.schedule.jobs.get_mut(&self.id)?, now)
+        Some(access(state.engine.scheduler.job_mut(self.id)?, now))
     }
 
     /// Changes the scheduler, and has the driver decide again.
     fn command(&self, command: impl FnOnce(&mut Scheduler<I>, Instant)) {
         self.node.shared().command(|state, now| {
             command(&mut state.engine.scheduler, now);
-            state.engine.scheduler.due = Some(now);
+            state.engine.scheduler.wake(now);
         });
     }
 }

@@ -1,7 +1,7 @@
 //! The ticks and runs of one job on one member.
 
 use std::mem::replace;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use foca_core::Instant;
@@ -11,6 +11,7 @@ use tracing::{error, info, warn};
 use crate::election::record::Receipts;
 use crate::election::spec::ElectionSpec;
 use crate::jobs::backlog::{Backlog, LATE_MAX, Span};
+use crate::log_throttle::LogThrottle;
 
 /// Time for which a job may fail before its leader steps down. This limits the elections.
 const FAILING_MAX: Duration = Duration::from_secs(30);
@@ -48,16 +49,16 @@ pub(crate) struct Standing {
 /// A tick that this member has begun, until the call of the job returns.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) struct Run {
-    pub(crate) tick: u64,
-    pub(crate) progress: Progress,
+    tick: u64,
+    pub(super) progress: Progress,
     /// When the application took it, or else when it was begun.
     since: Instant,
     /// Whether a leave does not wait for it.
-    pub(crate) is_detached: bool,
+    is_detached: bool,
 }
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) enum Progress {
+pub(super) enum Progress {
     /// Its receipt has yet to be sent. If the job killed the process now, the successor would run
     /// the tick too.
     Announcing,
@@ -69,17 +70,17 @@ pub(crate) enum Progress {
 
 /// In its methods, `now` is the monotonic time, and `wall` the Unix time.
 pub(crate) struct Job<I> {
-    pub(crate) name: String,
+    pub(super) name: String,
     /// Identifies its receipts.
-    pub(crate) key: u32,
-    pub(crate) timeout: Duration,
+    pub(super) key: u32,
+    pub(super) timeout: Duration,
     /// It is weak, so that no filter is dropped under the node lock.
-    pub(crate) election: Weak<ElectionSpec<I>>,
-    pub(crate) leader: Leader,
+    pub(super) election: Weak<ElectionSpec<I>>,
+    pub(super) leader: Leader,
     leader_since: Instant,
     is_relay: bool,
     has_successor: bool,
-    pub(crate) backlog: Backlog,
+    pub(super) backlog: Backlog,
     /// The Unix time beyond which a peer's receipt is ignored.
     horizon: u64,
     /// The receipt in this member's record. It stands still on a follower, to save traffic.
@@ -87,21 +88,22 @@ pub(crate) struct Job<I> {
     /// Whether ticks are being left to a leader without a usable receipt.
     is_trusting: bool,
     overdue_since: Option<Instant>,
+    /// Limits the warnings about a leader whose receipts lag.
+    clock_log: LogThrottle,
     /// The latest tick for which this member has pinged its quorum.
     pinged: u64,
     /// Whether this member leads, and its quorum has responded to those pings.
-    pub(crate) is_confirmed: bool,
-    pub(crate) run: Option<Run>,
-    /// The latest tick whose run succeeded on this member, or zero.
-    pub(crate) succeeded: u64,
+    pub(super) is_confirmed: bool,
+    pub(super) run: Option<Run>,
+    succeeded: u64,
     wall_max: Duration,
     failing_since: Option<Instant>,
-    pub(crate) keeps_failing: bool,
-    pub(crate) clock_went_back: bool,
+    pub(super) keeps_failing: bool,
+    pub(super) clock_went_back: bool,
     /// Number of ticks skipped since the schedule last counted them.
-    pub(crate) skipped: u64,
+    pub(super) skipped: u64,
     /// Number of runs that failed since then.
-    pub(crate) failed: u64,
+    pub(super) failed: u64,
 }
 
 /// The ticks.
@@ -121,6 +123,7 @@ impl<I> Job<I> {
             published: 0,
             is_trusting: false,
             overdue_since: None,
+            clock_log: LogThrottle::default(),
             pinged: 0,
             is_confirmed: false,
             run: None,
@@ -132,6 +135,26 @@ impl<I> Job<I> {
             skipped: 0,
             failed: 0,
         }
+    }
+
+    /// Sets the election that runs this job, and the timeout of a run.
+    pub(crate) fn configure(&mut self, election: &Arc<ElectionSpec<I>>, timeout: Duration) {
+        self.election = Arc::downgrade(election);
+        self.timeout = timeout;
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the period in seconds.
+    pub(crate) const fn period(&self) -> u64 {
+        self.backlog.period
+    }
+
+    /// Returns the latest tick whose run succeeded on this member, or zero.
+    pub(crate) const fn succeeded(&self) -> u64 {
+        self.succeeded
     }
 
     /// Advances to the current time and standing.
@@ -146,6 +169,7 @@ impl<I> Job<I> {
         if standing.leader != self.leader {
             (self.leader, self.leader_since) = (standing.leader, now);
             self.clock_went_back = false;
+            self.overdue_since = None;
             self.reset_failures();
         }
         self.is_relay = standing.is_relay;
@@ -153,7 +177,7 @@ impl<I> Job<I> {
         self.is_confirmed = false;
 
         self.follow_clock(wall);
-        self.read_receipts(standing);
+        self.read_receipts(wall, standing);
         self.report_overdue(now);
         self.check_run(now);
     }
@@ -214,7 +238,7 @@ impl<I> Job<I> {
         }
     }
 
-    fn read_receipts(&mut self, standing: &Standing) {
+    fn read_receipts(&mut self, wall: Duration, standing: &Standing) {
         for receipts in &standing.receipts {
             if let Some(tick @ 1..) = self.usable_receipt(receipts) {
                 self.backlog.cover(tick);
@@ -227,9 +251,18 @@ impl<I> Job<I> {
         } else if let Some((first, last)) = self.backlog.held() {
             self.backlog.cover(last);
             if !replace(&mut self.is_trusting, true) {
+                let cause = match standing.leader_receipts.get(&self.key) {
+                    Some(tick) => format!(
+                        "whose clock is at least {} s ahead; synchronize the clocks, or a handover \
+                         can repeat ticks",
+                        tick.saturating_sub(wall.as_secs())
+                    ),
+                    None => "without a receipt for it; if that lasts, compare its name and period \
+                             on all candidates"
+                        .to_owned(),
+                };
                 info!(
-                    "job {} leaves the ticks from {first} on to a leader without a usable receipt; \
-                     if that lasts, compare its name and period on all candidates",
+                    "job {} leaves the ticks from {first} on to a leader {cause}",
                     self.name
                 );
             }
@@ -248,8 +281,21 @@ impl<I> Job<I> {
             if self.leader != Leader::Me && now < since + REPORT_AFTER {
                 return;
             }
+            // The leader reports what it skips. By its clock, these ticks may not be late at all.
+            if self.leader == Leader::Peer {
+                if self.clock_log.admit(now) {
+                    warn!(
+                        "job {} has no receipt for tick {} after 30 s: this member's clock is that \
+                         far ahead of the leader's, or the leader is stalled or out of reach",
+                        self.name, span.0
+                    );
+                }
+                return;
+            }
             self.backlog.on_reported();
-            self.count_skipped(span, "no leader is known to have begun a run within 30 s");
+            let reason =
+                "no leader is known to have begun a run within 30 s by this member's clock";
+            self.count_skipped(span, reason);
         }
         self.overdue_since = None;
 
@@ -339,6 +385,18 @@ impl<I> Job<I> {
             self.succeeded = run.tick;
             self.reset_failures();
         }
+    }
+
+    /// Lets a leave proceed without the current run.
+    pub(crate) const fn detach(&mut self) {
+        if let Some(run) = &mut self.run {
+            run.is_detached = true;
+        }
+    }
+
+    pub(crate) fn has_timed_out(&self) -> bool {
+        self.run
+            .is_some_and(|run| run.progress == Progress::TimedOut)
     }
 
     /// Returns whether it has a run that a leave waits for.

@@ -11,9 +11,9 @@
 //! Without the ping, a leader that is cut off would begin ticks whose receipts reach no peer.
 //! `docs/RULES.md` has the rules.
 
-pub(crate) mod backlog;
+mod backlog;
 pub(crate) mod job;
-pub(crate) mod schedule;
+mod schedule;
 pub(crate) mod scheduler;
 #[cfg(test)]
 mod tests;

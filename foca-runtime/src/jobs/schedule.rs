@@ -36,12 +36,12 @@ enum Stage {
 }
 
 pub(crate) struct Schedule<I> {
-    pub(crate) jobs: BTreeMap<u64, Job<I>>,
+    pub(super) jobs: BTreeMap<u64, Job<I>>,
     stage: Stage,
     /// Since when another member would be a better leader.
     unfit_since: Option<Instant>,
-    pub(crate) ticks_skipped: u64,
-    pub(crate) runs_failed: u64,
+    pub(super) ticks_skipped: u64,
+    pub(super) runs_failed: u64,
 }
 
 impl<I> Schedule<I> {

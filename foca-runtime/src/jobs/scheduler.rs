@@ -1,26 +1,38 @@
 //! The schedule of a running node, with its timer and the leave that it defers.
 
 use std::mem::take;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use foca_core::Instant;
 
-use crate::jobs::job::{Job, Progress, Run};
+use crate::election::record::Receipts;
+use crate::election::spec::ElectionSpec;
+use crate::jobs::job::{Job, Progress, Run, Standing};
 use crate::jobs::schedule::{Decision, Schedule};
 
+/// A round of pings that confirms a leader's quorum (JOB-4).
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Check {
+    Running,
+    /// A tick has become due since the last pings.
+    New,
+}
+
 pub(crate) struct Scheduler<I> {
-    pub(crate) schedule: Schedule<I>,
+    schedule: Schedule<I>,
     next_id: u64,
     /// The time of the next decision.
-    pub(crate) due: Option<Instant>,
+    due: Option<Instant>,
     /// Whether a tick waits for the response to a ping.
-    pub(crate) awaits_quorum: bool,
+    awaits_quorum: bool,
     /// Whether a run waits for its receipt to be sent.
     awaits_send: bool,
     /// The timeout of the graceful leave that waits for the jobs.
-    pub(crate) leave_timeout: Option<Duration>,
+    leave_timeout: Option<Duration>,
 }
 
+/// The jobs and the timer.
 impl<I> Scheduler<I> {
     pub(crate) const fn new() -> Self {
         Self {
@@ -44,6 +56,61 @@ impl<I> Scheduler<I> {
         self.next_id += 1;
         jobs.insert(self.next_id, job);
         self.next_id
+    }
+
+    pub(crate) fn remove(&mut self, id: u64) {
+        if let Some(job) = self.schedule.jobs.remove(&id) {
+            job.abandon();
+        }
+    }
+
+    /// Removes all jobs, because the node has stopped.
+    pub(crate) fn clear(&mut self) {
+        take(&mut self.schedule.jobs)
+            .into_values()
+            .for_each(Job::abandon);
+    }
+
+    pub(crate) fn jobs(&self) -> impl ExactSizeIterator<Item = &Job<I>> {
+        self.schedule.jobs.values()
+    }
+
+    pub(crate) fn job_mut(&mut self, id: u64) -> Option<&mut Job<I>> {
+        self.schedule.jobs.get_mut(&id)
+    }
+
+    pub(crate) const fn ticks_skipped(&self) -> u64 {
+        self.schedule.ticks_skipped
+    }
+
+    pub(crate) const fn runs_failed(&self) -> u64 {
+        self.schedule.runs_failed
+    }
+
+    /// Has the driver read the elections and decide again.
+    pub(crate) const fn wake(&mut self, now: Instant) {
+        self.due = Some(now);
+    }
+
+    pub(crate) const fn poll_timeout(&self) -> Option<Instant> {
+        self.due
+    }
+
+    pub(crate) fn is_due(&self, now: Instant) -> bool {
+        self.due.is_some_and(|due| due <= now)
+    }
+
+    pub(crate) const fn is_leaving(&self) -> bool {
+        self.leave_timeout.is_some()
+    }
+
+    pub(crate) fn has_left(&self) -> bool {
+        self.schedule.has_left()
+    }
+
+    /// Returns the timeout of the deferred leave, once.
+    pub(crate) const fn take_leave_timeout(&mut self) -> Option<Duration> {
+        self.leave_timeout.take()
     }
 
     /// Leaves the start of a graceful leave to the schedule. Returns `false` if there are no jobs.
@@ -78,9 +145,62 @@ impl<I> Scheduler<I> {
         }
         take(&mut self.awaits_send)
     }
+}
 
-    /// Decides, and sets the timer. Update all jobs first.
+/// The steps of a decision, in their order.
+impl<I> Scheduler<I> {
+    /// Clears the timer, and returns the elections that have jobs.
+    pub(crate) fn begin(&mut self) -> Vec<Weak<ElectionSpec<I>>> {
+        self.due = None;
+        self.awaits_quorum = false;
+        self.schedule.elections()
+    }
+
+    /// Advances the jobs of an election to the current time and standing.
+    pub(crate) fn update(
+        &mut self,
+        now: Instant,
+        wall: Duration,
+        spec: &Arc<ElectionSpec<I>>,
+        standing: &Standing,
+    ) {
+        for job in self.schedule.jobs_of(spec) {
+            job.update(now, wall, standing);
+        }
+    }
+
+    /// Returns the check of the quorum that the pending ticks of a leader need, if there are any.
+    pub(crate) fn poll_check(&mut self, spec: &Arc<ElectionSpec<I>>) -> Option<Check> {
+        let mut check = None;
+        for job in self.schedule.jobs_of(spec) {
+            if job.backlog.pending().is_some() {
+                let own = if job.needs_pings() {
+                    Check::New
+                } else {
+                    Check::Running
+                };
+                check = check.max(Some(own));
+            }
+        }
+        check
+    }
+
+    /// Lets the pending ticks of an election begin, if its quorum has responded.
+    pub(crate) fn on_check(&mut self, spec: &Arc<ElectionSpec<I>>, is_confirmed: bool) {
+        self.awaits_quorum |= !is_confirmed;
+        for job in self.schedule.jobs_of(spec) {
+            job.is_confirmed = is_confirmed;
+        }
+    }
+
+    /// Decides, and sets the timer.
     pub(crate) fn decide(&mut self, now: Instant, wall: Duration) -> Decision {
+        // The jobs of a dropped election have had no update.
+        let jobs = self.schedule.jobs.values_mut();
+        for job in jobs.filter(|job| job.election.strong_count() == 0) {
+            job.update(now, wall, &Standing::default());
+        }
+
         let decision = self.schedule.decide(now);
         let mut runs = self.schedule.jobs.values().filter_map(|job| job.run);
         self.awaits_send = runs.any(|run| run.progress == Progress::Announcing);
@@ -91,6 +211,11 @@ impl<I> Scheduler<I> {
             self.due.get_or_insert(next);
         }
         decision
+    }
+
+    /// Returns the receipts for this member's record.
+    pub(crate) fn receipts(&mut self) -> Receipts {
+        self.schedule.receipts()
     }
 
     /// Returns the runs that the tasks of the jobs can see.
