@@ -25,6 +25,10 @@ impl MemberKey {
         };
         id.addr().to_socket_addr().map_or_else(digest, Self::Socket)
     }
+
+    pub(crate) fn shares_ip(self, other: Self) -> bool {
+        matches!((self, other), (Self::Socket(a), Self::Socket(b)) if a.ip() == b.ip())
+    }
 }
 
 impl fmt::Display for MemberKey {

@@ -49,9 +49,17 @@ impl<I: Addressable> ElectionState<I> {
 
     /// Returns whether this leader is still in touch with its quorum. `is_new` starts a new check.
     pub(crate) fn confirm_quorum(&mut self, spec: &Arc<ElectionSpec<I>>, is_new: bool) -> bool {
-        let line = self.other_candidates(spec);
+        // The workers of one machine are neighbours in the line, and are cut off together.
+        let mut line = self.other_candidates(spec);
+        let own = self.records.own_position.addr;
+        let is_remote = |(position, _): &(Position, I)| !position.addr.shares_ip(own);
+        if line.iter().any(is_remote) {
+            line.retain(is_remote);
+        }
+
         let peers = line.iter().map(|(_, id)| id);
-        self.reachability.confirm(peers, spec.quorum, is_new)
+        let quorum = self.campaigns.get(spec).quorum_size();
+        self.reachability.confirm(peers, quorum, is_new)
     }
 
     /// Returns the candidates that get the receipt of a tick directly.

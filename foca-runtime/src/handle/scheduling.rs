@@ -1,4 +1,4 @@
-//! The driver's part of periodic jobs: it connects the scheduler to the elections.
+//! The driver's reads of the elections, for periodic jobs and for counting a majority.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,10 +6,12 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Instant};
 
 use crate::driver::shared::Shared;
+use crate::election::quorum::Quorum;
 use crate::election::spec::ElectionSpec;
 use crate::election::state::ElectionState;
 use crate::engine::Engine;
 use crate::jobs::job::{Leader, Standing};
+use crate::jobs::scheduler::Check;
 use crate::{Addressable, Handle};
 
 impl<I, C, B> Handle<I, C, B>
@@ -22,12 +24,24 @@ where
     /// runs the filters of the elections.
     pub(super) fn run_scheduler(shared: &Arc<Shared<I, C, B>>) {
         let node = Self::new(Arc::clone(shared));
-        let (now, wall, specs) = shared.command(|state, now| {
+        let (now, wall, specs, majorities) = shared.command(|state, now| {
             let engine = &mut state.engine;
-            engine.scheduler.due = None;
-            let specs = engine.scheduler.schedule.elections();
-            (now, engine.node.unix_time(), specs)
+            let specs = engine.scheduler.begin();
+            let majorities = engine
+                .election()
+                .into_iter()
+                .flat_map(ElectionState::majorities);
+            let majorities: Vec<_> = majorities.cloned().collect();
+            (now, engine.node.unix_time(), specs, majorities)
         });
+
+        for spec in majorities {
+            if !specs.iter().any(|with_jobs| with_jobs.ptr_eq(&spec))
+                && let Some(spec) = spec.upgrade()
+            {
+                node.evaluate_election(&spec);
+            }
+        }
 
         // The leaders are read after the clocks, so a pause cannot give an old leader a new tick.
         let mut elections = Vec::new();
@@ -58,7 +72,10 @@ where
         // Another election may have a job of the same name.
         receipts.retain(|(member, _)| (spec.is_candidate)(member));
         superseded.retain(|(member, _)| (spec.is_candidate)(member));
-        let has_successor = receipts.len() >= spec.quorum.max(1);
+        let has_successor = match spec.quorum {
+            Quorum::Fixed(quorum) => receipts.len() >= quorum.max(1),
+            Quorum::Majority => !receipts.is_empty(),
+        };
         receipts.append(&mut superseded);
 
         let leader_id = leader.as_ref().map(|leader| &leader.id);
@@ -84,27 +101,24 @@ fn step<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
     wall: Duration,
     elections: &[(Standing, Arc<ElectionSpec<I>>)],
 ) -> bool {
-    if engine.scheduler.schedule.has_left() {
+    if engine.scheduler.has_left() {
         return false;
     }
     let runs = engine.scheduler.runs();
-    engine.scheduler.awaits_quorum = false;
     for (standing, spec) in elections {
-        for job in engine.scheduler.schedule.jobs_of(spec) {
-            job.update(now, wall, standing);
+        engine.scheduler.update(now, wall, spec, standing);
+        if standing.leader == Leader::Me
+            && let Some(check) = engine.scheduler.poll_check(spec)
+        {
+            let is_new = check == Check::New;
+            let is_confirmed = engine.elect(|election, _| election.confirm_quorum(spec, is_new));
+            engine.scheduler.on_check(spec, is_confirmed == Some(true));
         }
-        if standing.leader == Leader::Me {
-            confirm_quorum(engine, spec);
-        }
-    }
-    let jobs = engine.scheduler.schedule.jobs.values_mut();
-    for job in jobs.filter(|job| job.election.strong_count() == 0) {
-        job.update(now, wall, &Standing::default());
     }
     let decision = engine.scheduler.decide(now, wall);
 
     // The receipts are published first, so that no peer learns of a handover without them.
-    let receipts = engine.scheduler.schedule.receipts();
+    let receipts = engine.scheduler.receipts();
     if engine.elect(|election, _| election.set_receipts(receipts)) == Some(true) {
         for (_, spec) in elections.iter().filter(|it| it.0.leader == Leader::Me) {
             let recipients = engine.elect(|election, _| election.recipients(spec));
@@ -118,27 +132,4 @@ fn step<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
         engine.on_jobs_finished();
     }
     engine.scheduler.runs() != runs
-}
-
-/// Lets the pending ticks of an election that this node leads begin, once its quorum has responded.
-fn confirm_quorum<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
-    engine: &mut Engine<I, C, B>,
-    spec: &Arc<ElectionSpec<I>>,
-) {
-    let (mut is_pending, mut is_new) = (false, false);
-    for job in engine.scheduler.schedule.jobs_of(spec) {
-        if job.backlog.pending().is_some() {
-            is_pending = true;
-            is_new |= job.needs_pings();
-        }
-    }
-    if !is_pending {
-        return;
-    }
-
-    let is_confirmed = engine.elect(|election, _| election.confirm_quorum(spec, is_new));
-    engine.scheduler.awaits_quorum |= is_confirmed != Some(true);
-    for job in engine.scheduler.schedule.jobs_of(spec) {
-        job.is_confirmed = is_confirmed == Some(true);
-    }
 }

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use foca_core::{AnnounceError, Broadcasts, Codec, Instant, Status};
 
 use crate::join::address_watch::AddressReport;
+use crate::join::announcer::Announcer;
 use crate::join::loopback::is_loopback;
 use crate::join::progress::JoinProgress;
 use crate::node::Node;
@@ -65,6 +66,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.joining
             .announcer
             .handle_lookup(now, &mut self.foca, name, found)
+    }
+
+    pub(crate) const fn announcer(&self) -> &Announcer<I, C, B> {
+        &self.joining.announcer
     }
 
     /// Returns the arguments for an [`AddressProbe`](crate::join::address_watch::AddressProbe), if

@@ -10,15 +10,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, UNIX_EPOCH};
 
-use foca_runtime::Config;
 use foca_runtime::io::{Clock, Instant};
+use foca_runtime::{Config, MemberView};
 
 use crate::election::Election;
 use crate::support::log::Log;
 use crate::support::poll::now_or_never;
-use crate::support::sim::{Member, MemberHandle, Net, WakeFlag};
+use crate::support::sim::{Member, MemberConfig, MemberHandle, Net, WakeFlag};
 
-pub(super) const SECOND: Duration = Duration::from_secs(1);
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
 thread_local! {
     /// The network's time, and the Unix time on the host that is running.
@@ -27,7 +27,7 @@ thread_local! {
     static ALARM: Cell<Option<Instant>> = const { Cell::new(None) };
 }
 
-pub(super) async fn sleep(time: Duration) {
+pub(crate) async fn sleep(time: Duration) {
     let end = CLOCKS.get().0 + time;
     poll_fn(|_| {
         if CLOCKS.get().0 >= end {
@@ -39,25 +39,29 @@ pub(super) async fn sleep(time: Duration) {
     .await;
 }
 
-/// The start of a run.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Run {
-    /// The position of the job among those of its host.
-    pub(super) job: usize,
-    pub(super) tick: u64,
-    pub(super) host: u16,
-    pub(super) at: Instant,
+pub(crate) fn is_worker(member: &MemberView) -> bool {
+    member.tag("role") == "worker"
 }
 
-pub(super) struct Process {
-    pub(super) tasks: Vec<Pin<Box<dyn Future<Output = ()>>>>,
-    pub(super) election: Election,
+/// The start of a run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Run {
+    /// The position of the job among those of its host.
+    pub(crate) job: usize,
+    pub(crate) tick: u64,
+    pub(crate) host: u16,
+    pub(crate) at: Instant,
+}
+
+pub(crate) struct Process {
+    pub(crate) tasks: Vec<Pin<Box<dyn Future<Output = ()>>>>,
+    pub(crate) election: Election,
     member: Member,
     is_woken: Arc<WakeFlag>,
     alarm: Option<Instant>,
-    pub(super) is_paused: bool,
+    pub(crate) is_paused: bool,
     /// Whether only the driver runs.
-    pub(super) is_busy: bool,
+    pub(crate) is_busy: bool,
 }
 
 impl Process {
@@ -77,19 +81,19 @@ impl Process {
     }
 }
 
-pub(super) struct Cluster {
-    pub(super) net: Net,
-    pub(super) processes: BTreeMap<u16, Process>,
+pub(crate) struct Cluster {
+    pub(crate) net: Net,
+    pub(crate) processes: BTreeMap<u16, Process>,
     /// How far each host's wall clock is ahead of the network's time.
-    pub(super) clocks: BTreeMap<u16, Duration>,
-    pub(super) quorum: usize,
-    pub(super) log: Log,
+    pub(crate) clocks: BTreeMap<u16, Duration>,
+    pub(crate) quorum: usize,
+    pub(crate) log: Log,
     lines: Vec<String>,
     runs: Rc<RefCell<Vec<Run>>>,
 }
 
 impl Cluster {
-    pub(super) fn new(quorum: usize) -> Self {
+    pub(crate) fn new(quorum: usize) -> Self {
         let net = Net::new();
         let clock = Clock::new(|| CLOCKS.get().0);
         net.set_clock(clock.with_wall_clock(|| UNIX_EPOCH + CLOCKS.get().1));
@@ -105,34 +109,44 @@ impl Cluster {
     }
 
     /// Returns the Unix time on a host, and makes it the running one.
-    pub(super) fn enter(&self, host: u16) -> Duration {
+    pub(crate) fn enter(&self, host: u16) -> Duration {
         let ahead = self.clocks.get(&host).copied().unwrap_or_default();
         let wall = self.net.now().duration_since(Instant::ZERO) + ahead;
         CLOCKS.set((self.net.now(), wall));
         wall
     }
 
-    pub(super) fn node(&self, host: u16) -> MemberHandle {
+    pub(crate) fn node(&self, host: u16) -> MemberHandle {
         self.enter(host);
         self.processes[&host].member.handle.clone()
     }
 
-    pub(super) fn process(&mut self, host: u16) -> &mut Process {
+    pub(crate) fn process(&mut self, host: u16) -> &mut Process {
         self.enter(host);
         self.processes.get_mut(&host).expect("a running host")
     }
 
     /// Starts a candidate without jobs. Of those that start together, the first leads.
-    pub(super) fn start(&mut self, host: u16) -> Election {
+    pub(crate) fn start(&mut self, host: u16) -> Election {
+        let quorum = self.quorum;
+        let seeds = (0..quorum as u16 * 2 - 1).map(Net::addr);
+        let join = |node: &MemberHandle| node.election(is_worker).quorum(quorum);
+        self.start_with(host, |node| node.seeds(seeds), join)
+    }
+
+    /// Like [`start`](Self::start), with other seeds and another election.
+    pub(crate) fn start_with(
+        &mut self,
+        host: u16,
+        configure: impl FnOnce(MemberConfig) -> MemberConfig,
+        join: impl FnOnce(&MemberHandle) -> Election,
+    ) -> Election {
         self.kill(host);
-        let generation = self.enter(host).as_millis() as u64 + u64::from(host);
-        let seeds = (0..self.quorum as u16 * 2 - 1).map(Net::addr);
+        let generation = self.enter(host).as_millis() as u64 + u64::from(host % 100);
         let member = self.net.start(host, generation, |node| {
-            let node = node.config(Config::lan()).tags([("role", "worker")]);
-            node.seeds(seeds)
+            configure(node.config(Config::lan()).tags([("role", "worker")]))
         });
-        let election = member.handle.election(|it| it.tag("role") == "worker");
-        let election = election.quorum(self.quorum);
+        let election = join(&member.handle);
         let process = Process {
             tasks: Vec::new(),
             election: election.clone(),
@@ -146,14 +160,14 @@ impl Cluster {
         election
     }
 
-    pub(super) fn spawn(&mut self, host: u16, task: impl Future<Output = ()> + 'static) {
+    pub(crate) fn spawn(&mut self, host: u16, task: impl Future<Output = ()> + 'static) {
         let process = self.process(host);
         process.tasks.push(Box::pin(task));
         process.is_woken.0.store(true, Ordering::Relaxed);
     }
 
     /// Adds a job whose runs take `duration`, and are recorded.
-    pub(super) fn add_job(&mut self, host: u16, name: &str, period: u32, duration: Duration) {
+    pub(crate) fn add_job(&mut self, host: u16, name: &str, period: u32, duration: Duration) {
         let runs = Rc::clone(&self.runs);
         let job = self.process(host).tasks.len();
         let run = move |tick| {
@@ -174,7 +188,7 @@ impl Cluster {
     }
 
     /// Ends a process without a word to its peers or its log.
-    pub(super) fn kill(&mut self, host: u16) {
+    pub(crate) fn kill(&mut self, host: u16) {
         self.lines();
         self.enter(host);
         self.processes.remove(&host);
@@ -182,7 +196,7 @@ impl Cluster {
     }
 
     /// Stops a member gracefully, and returns how long that took.
-    pub(super) fn leave(&mut self, host: u16) -> Duration {
+    pub(crate) fn leave(&mut self, host: u16) -> Duration {
         let (start, node) = (self.net.now(), self.node(host));
         now_or_never(node.leave_gracefully(3 * SECOND));
         self.run_until(60 * SECOND, |_| node.has_ended());
@@ -192,18 +206,18 @@ impl Cluster {
         self.net.now().duration_since(start)
     }
 
-    pub(super) fn run(&mut self, time: Duration) {
+    pub(crate) fn run(&mut self, time: Duration) {
         self.run_until(time, |_| false);
     }
 
     /// Runs until the clocks that are not ahead show `offset` past a multiple of `period`.
-    pub(super) fn run_to(&mut self, period: u32, offset: Duration) {
+    pub(crate) fn run_to(&mut self, period: u32, offset: Duration) {
         let period = u64::from(period) * 1_000_000;
         let past = (self.net.now().as_micros() - offset.as_micros() as u64) % period;
         self.run(Duration::from_micros(period - past));
     }
 
-    pub(super) fn run_until(&mut self, time: Duration, mut done: impl FnMut(&Self) -> bool) {
+    pub(crate) fn run_until(&mut self, time: Duration, mut done: impl FnMut(&Self) -> bool) {
         let end = self.net.now() + time;
         loop {
             let now = self.net.now();
@@ -220,35 +234,35 @@ impl Cluster {
         }
     }
 
-    pub(super) fn leader(&self) -> Option<u16> {
+    pub(crate) fn leader(&self) -> Option<u16> {
         self.processes.iter().find_map(|(host, process)| {
             self.enter(*host);
             (!process.is_paused && process.election.leadership().is_some()).then_some(*host)
         })
     }
 
-    pub(super) fn runs(&self, job: usize) -> Vec<Run> {
+    pub(crate) fn runs(&self, job: usize) -> Vec<Run> {
         let runs = self.runs.borrow();
         runs.iter().copied().filter(|run| run.job == job).collect()
     }
 
-    pub(super) fn ticks(&self, job: usize) -> Vec<u64> {
+    pub(crate) fn ticks(&self, job: usize) -> Vec<u64> {
         self.runs(job).iter().map(|run| run.tick).collect()
     }
 
     /// Returns the log of all hosts.
-    pub(super) fn lines(&mut self) -> &[String] {
+    pub(crate) fn lines(&mut self) -> &[String] {
         self.lines.extend(self.log.take());
         &self.lines
     }
 
-    pub(super) fn logged(&mut self, text: &str) -> usize {
+    pub(crate) fn logged(&mut self, text: &str) -> usize {
         self.lines().iter().filter(|it| it.contains(text)).count()
     }
 
     /// Asserts that a job has run each tick once and in order, up to the last few seconds.
     #[track_caller]
-    pub(super) fn assert_exact(&self, job: usize, period: u64) {
+    pub(crate) fn assert_exact(&self, job: usize, period: u64) {
         let ticks = self.ticks(job);
         assert!(ticks.is_sorted_by(|a, b| a + period == *b), "{ticks:?}");
         let now = self.net.now().as_micros() / 1_000_000;

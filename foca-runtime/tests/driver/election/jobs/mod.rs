@@ -1,6 +1,7 @@
 //! `Election::every` on real drivers.
 
-mod cluster;
+pub(super) mod cluster;
+mod evidence;
 mod receipts;
 mod runs;
 mod search;

@@ -1,0 +1,94 @@
+//! The part of the election state that elections by majority use.
+
+use std::sync::{Arc, Weak};
+
+use crate::election::Context;
+use crate::election::quorum::Quorum;
+use crate::election::spec::ElectionSpec;
+use crate::election::state::ElectionState;
+use crate::election::turn::Turn;
+use crate::{Addressable, MemberView};
+
+impl<I: Addressable> ElectionState<I> {
+    /// Returns the elections that the driver must read at each change (MAJ-6). A candidate that no
+    /// read has seen would not count after its failure.
+    pub(crate) fn majorities(&self) -> impl Iterator<Item = &Weak<ElectionSpec<I>>> {
+        let campaigns = self.campaigns.iter();
+        campaigns.filter_map(|it| (it.quorum == Quorum::Majority).then_some(&it.spec))
+    }
+
+    /// Returns the failed candidates that still count in any election.
+    pub(crate) fn failed_voters(&self) -> impl Iterator<Item = &MemberView<I>> {
+        self.campaigns.iter().flat_map(|it| it.voters.failed())
+    }
+
+    /// Stops counting the failed candidates that `is_meant` accepts.
+    pub(crate) fn forget(&mut self, is_meant: impl Fn(&MemberView<I>) -> bool) {
+        for campaign in self.campaigns.iter_mut() {
+            self.is_dirty |= campaign.voters.forget(&is_meant);
+        }
+    }
+
+    /// Handles a lookup of a seed name, which may have dropped a failed candidate.
+    pub(crate) fn on_lookup(&mut self) {
+        let has_failed_voters = self.failed_voters().next().is_some();
+        self.is_dirty |= has_failed_voters;
+    }
+
+    /// Returns the number of voters that this node must reach now.
+    pub(crate) fn needed(&mut self, spec: &Arc<ElectionSpec<I>>) -> usize {
+        let unreachable = self.reachability.unreachable(Turn::Waiting);
+        let voters = &self.campaigns.get(spec).voters;
+        voters.count(|addr| !unreachable.contains(addr)).needed()
+    }
+
+    /// Describes whom this node waits for, if it lacks a majority or may be shut out.
+    pub(crate) fn describe_wait(
+        &mut self,
+        context: &Context<'_, I>,
+        spec: &Arc<ElectionSpec<I>>,
+    ) -> Option<String> {
+        let campaign = self.campaigns.get(spec);
+        campaign.describe_wait(context, &self.reachability)
+    }
+
+    /// Updates whether this node may be shut out, and notices a failed voter whose time is over.
+    pub(super) fn check_majorities(&mut self, context: &Context<'_, I>) {
+        for campaign in self.campaigns.iter_mut() {
+            let expires_at = campaign.voters.poll_timeout();
+            self.is_dirty |= expires_at.is_some_and(|at| at <= context.now);
+
+            // The delay lets the record of the first peer arrive (MAJ-5).
+            let is_shut_out =
+                campaign.quorum == Quorum::Majority && context.members.may_be_shut_out();
+            if is_shut_out != campaign.is_shut_out {
+                campaign.is_shut_out = is_shut_out;
+                campaign.paused_at = Some(context.now);
+                self.is_dirty = true;
+            }
+        }
+    }
+
+    /// Stops counting the failed voters whose time is over.
+    pub(super) fn expire_voters(&mut self, context: &Context<'_, I>) {
+        for campaign in self.campaigns.iter_mut() {
+            if campaign.quorum == Quorum::Majority {
+                let unreachable = self.reachability.unreachable(Turn::Waiting);
+                campaign.voters.expire(context, &unreachable);
+            }
+        }
+    }
+
+    /// Warns about a wait that pings cannot end. Until this node is ready, its seeds have a warning.
+    pub(super) fn warn_if_waiting(&mut self, context: &Context<'_, I>) {
+        for campaign in self.campaigns.iter_mut() {
+            if (campaign.is_shut_out || campaign.voters.are_too_few())
+                && self.handover.is_settled()
+                && campaign.log.admit(context.now)
+                && let Some(wait) = campaign.describe_wait(context, &self.reachability)
+            {
+                tracing::warn!("the election has no leader: {wait}");
+            }
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The number of candidates that a leader must reach.
+
+use std::fmt;
+
+use crate::Addressable;
+use crate::election::member_key::MemberKey;
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Quorum {
+    Fixed(usize),
+    /// More than half of the [voters](crate::election::voters).
+    Majority,
+}
+
+impl fmt::Debug for Quorum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Fixed(quorum) => quorum.fmt(f),
+            Self::Majority => f.write_str("majority"),
+        }
+    }
+}
+
+/// The voters of an election, as one member reaches them (MAJ-1).
+#[derive(Default)]
+pub(crate) struct Count {
+    pub(crate) voters: usize,
+    pub(crate) reached: usize,
+    /// The generation and address of the voter that started last, and whether it is reached.
+    youngest: Option<(u64, MemberKey, bool)>,
+}
+
+impl Count {
+    /// Counts the voters, each with whether it is reached.
+    pub(crate) fn new<'a, I: Addressable + 'a>(
+        voters: impl Iterator<Item = (&'a I, bool)>,
+    ) -> Self {
+        let mut count = Self::default();
+        for (id, is_reached) in voters {
+            let voter = (id.generation(), MemberKey::new(id), is_reached);
+            count.voters += 1;
+            count.reached += usize::from(is_reached);
+            count.youngest = count.youngest.max(Some(voter));
+        }
+        count
+    }
+
+    /// Returns the number of voters that this member must reach.
+    ///
+    /// A tie goes to the half with the youngest voter, because a deploy ends the older half.
+    pub(crate) fn needed(&self) -> usize {
+        let has_youngest = self.youngest.is_some_and(|(.., is_reached)| is_reached);
+        if has_youngest && self.voters.is_multiple_of(2) {
+            self.voters / 2
+        } else {
+            majority_of(self.voters)
+        }
+    }
+
+    pub(crate) fn is_met(&self) -> bool {
+        self.reached >= self.needed()
+    }
+}
+
+/// Returns the number of voters that always makes a majority. Of two either will do, or a pair could
+/// not survive a crash.
+pub(crate) const fn majority_of(voters: usize) -> usize {
+    if voters > 2 { voters / 2 + 1 } else { 1 }
+}

@@ -1,0 +1,149 @@
+//! A service whose replicas come and go, and its seed name.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::ops::{Deref, DerefMut};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use crate::election::Election;
+use crate::election::jobs::cluster::{Cluster, SECOND, is_worker};
+use crate::support::sim::{MemberConfig, Net};
+
+/// The time after which no candidate is new, and each has seen the others in the seed name.
+pub(super) const SETTLING_TIME: Duration = Duration::from_secs(65);
+
+/// The longest time between two lookups of the seed name.
+pub(super) const SEED_PERIOD: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Seeds {
+    Name,
+    /// Each host has only one seed, the oldest that is running at its start.
+    Oldest,
+}
+
+pub(super) struct Fleet {
+    cluster: Cluster,
+    seeds: Seeds,
+    /// The hosts that the name lists. Without any, its lookup fails.
+    listed: Arc<Mutex<BTreeSet<u16>>>,
+    next_host: u16,
+}
+
+impl Fleet {
+    pub(super) fn new(seeds: Seeds) -> Self {
+        Self {
+            cluster: Cluster::new(1),
+            seeds,
+            listed: Arc::default(),
+            next_host: 0,
+        }
+    }
+
+    /// Starts the hosts from 0 in their order, and runs until they have settled.
+    pub(super) fn settled(seeds: Seeds, hosts: usize) -> Self {
+        let mut fleet = Self::new(seeds);
+        fleet.add(hosts);
+        fleet.run(SETTLING_TIME);
+        fleet
+    }
+
+    /// Starts hosts at new addresses.
+    pub(super) fn add(&mut self, count: usize) {
+        for _ in 0..count {
+            self.add_with(|config| config);
+            self.run(SECOND / 5);
+        }
+    }
+
+    pub(super) fn add_with(&mut self, configure: impl FnOnce(MemberConfig) -> MemberConfig) {
+        let (host, seeds, oldest) = (self.next_host, self.seeds, self.hosts().first().copied());
+        self.next_host += 1;
+        self.list([host]);
+        let listed = Arc::clone(&self.listed);
+        let resolver = move |_: &str| {
+            let addrs = Vec::from_iter(listed.lock().unwrap().iter().copied().map(Net::addr));
+            let found = (!addrs.is_empty()).then_some(addrs);
+            found.ok_or_else(|| ErrorKind::TimedOut.into())
+        };
+        let configure = |config: MemberConfig| {
+            let config = match seeds {
+                Seeds::Name => config.seed_names(["workers:7000"]).resolver(resolver),
+                Seeds::Oldest => config.seeds(oldest.map(Net::addr)),
+            };
+            configure(config.name(format!("w{host}"))).simulated(Duration::ZERO)
+        };
+        self.start_with(host, configure, |node| node.election(is_worker).majority());
+    }
+
+    /// Returns the running hosts, the oldest first.
+    pub(super) fn hosts(&self) -> Vec<u16> {
+        self.processes.keys().copied().collect()
+    }
+
+    pub(super) fn list(&self, hosts: impl IntoIterator<Item = u16>) {
+        self.listed.lock().unwrap().extend(hosts);
+    }
+
+    pub(super) fn unlist(&self, hosts: &[u16]) {
+        self.listed.lock().unwrap().retain(|it| !hosts.contains(it));
+    }
+
+    pub(super) fn kill_all(&mut self, hosts: &[u16]) {
+        hosts.iter().for_each(|host| self.kill(*host));
+    }
+
+    /// Cuts `side` off from the other running hosts.
+    pub(super) fn cut_off(&self, side: &[u16]) {
+        let mut rest = self.hosts();
+        rest.retain(|host| !side.contains(host));
+        self.net.cut(side, &rest);
+    }
+
+    pub(super) fn election(&self, host: u16) -> &Election {
+        self.enter(host);
+        &self.processes[&host].election
+    }
+
+    pub(super) fn leaders(&self) -> Vec<u16> {
+        let mut hosts = self.hosts();
+        hosts.retain(|host| self.election(*host).leadership().is_some());
+        hosts
+    }
+
+    /// Runs for `time`, and returns the leaders at each second.
+    pub(super) fn watch(&mut self, time: Duration) -> Vec<Vec<u16>> {
+        let mut samples = Vec::new();
+        for _ in 0..time.as_secs() {
+            self.run(SECOND);
+            samples.push(self.leaders());
+        }
+        samples
+    }
+
+    /// Runs for `time`, and returns the leaders at its end. As in a service, there are reads before.
+    pub(super) fn leaders_after(&mut self, seconds: u32) -> Vec<u16> {
+        self.watch(seconds * SECOND).pop().unwrap()
+    }
+
+    /// Returns the names of the departed members that a host lists.
+    pub(super) fn departed(&self, host: u16) -> Vec<String> {
+        let view = self.node(host).view().with_departed();
+        view.gone().map(|it| it.name().to_owned()).collect()
+    }
+}
+
+impl Deref for Fleet {
+    type Target = Cluster;
+
+    fn deref(&self) -> &Cluster {
+        &self.cluster
+    }
+}
+
+impl DerefMut for Fleet {
+    fn deref_mut(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+}

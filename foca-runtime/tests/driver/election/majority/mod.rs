@@ -1,0 +1,5 @@
+//! Elections by majority on real drivers.
+
+mod fleet;
+mod rules;
+mod search;

@@ -1,0 +1,206 @@
+//! The rules of a majority under random scaling, deploys, crashes and partitions.
+//!
+//! Each episode starts from a settled fleet, so none is among the cases with two leaders that the
+//! manual lists. The exception is a pair that is cut apart.
+
+use std::time::Duration;
+
+use foca_core_support::random::SplitMix64;
+use foca_core_support::{repeats, seed_count};
+
+use super::fleet::{Fleet, SEED_PERIOD, SETTLING_TIME, Seeds};
+use crate::election::jobs::cluster::SECOND;
+
+const HOSTS_MAX: usize = 7;
+
+/// The time in which a majority has a leader again, and a minority has stopped.
+const FAILOVER_TIME: Duration = Duration::from_secs(40);
+
+/// How long a minority waits for failed candidates that are no seeds.
+const MINORITY_WAIT: Duration = Duration::from_secs(300);
+
+struct Search {
+    fleet: Fleet,
+    random: SplitMix64,
+    seeds: Seeds,
+    history: Vec<String>,
+}
+
+impl Search {
+    fn new(seed: u64) -> Self {
+        let mut random = SplitMix64::new(seed);
+        let seeds = [Seeds::Name, Seeds::Name, Seeds::Oldest][random.below(3)];
+        let fleet = Fleet::settled(seeds, 1 + random.below(HOSTS_MAX));
+        let (latency, loss) = ([1, 1, 30][random.below(3)], [0, 0, 5, 15][random.below(4)]);
+        fleet.net.set_latency(Duration::from_millis(latency));
+        fleet.net.lose_percent(loss);
+        let history = vec![format!(
+            "seed {seed}: {seeds:?}, {latency} ms, {loss} % loss"
+        )];
+        Self {
+            fleet,
+            random,
+            seeds,
+            history,
+        }
+    }
+
+    fn note(&mut self, what: String) {
+        let (now, hosts) = (self.fleet.net.now(), self.fleet.hosts());
+        self.history.push(format!("{now}: of {hosts:?}, {what}"));
+    }
+
+    /// Runs for `time`, and asserts that `holds` accepts the leaders at each second.
+    #[track_caller]
+    fn expect(&mut self, time: Duration, rule: &str, holds: impl Fn(&[u16]) -> bool) {
+        let leaders = self.fleet.watch(time);
+        let history = self.history.join("\n");
+        let is_kept = leaders.iter().all(|it| holds(it));
+        assert!(
+            is_kept,
+            "{history}\n{rule}, but the leaders were {leaders:?}"
+        );
+    }
+
+    #[track_caller]
+    fn expect_leader_within(&mut self, time: Duration) {
+        for _ in 0..time.as_secs() {
+            self.expect(SECOND, "at most one leads", |it| it.len() <= 1);
+            if !self.fleet.leaders().is_empty() {
+                return;
+            }
+        }
+        panic!("{}\nno leader within {time:?}", self.history.join("\n"));
+    }
+
+    /// Splits the running hosts at random into two groups, neither of which is empty.
+    fn split(&mut self) -> (Vec<u16>, Vec<u16>) {
+        let mut rest = self.fleet.hosts();
+        let count = 1 + self.random.below(rest.len() - 1);
+        let side = (0..count).map(|_| rest.remove(self.random.below(rest.len())));
+        (side.collect(), rest)
+    }
+
+    fn is_majority(&self, side: &[u16]) -> bool {
+        let hosts = self.fleet.hosts();
+        let has_youngest = side.contains(hosts.last().unwrap());
+        hosts.len() <= 2 || 2 * side.len() + usize::from(has_youngest) > hosts.len()
+    }
+
+    fn scale_out(&mut self) {
+        let count = 1 + self.random.below(HOSTS_MAX - self.fleet.hosts().len());
+        self.note(format!("{count} more start"));
+        self.fleet.add(count);
+        self.expect_leader_within(5 * SECOND);
+    }
+
+    fn scale_in(&mut self) {
+        let (side, _) = self.split();
+        self.note(format!("{side:?} leave"));
+        for host in &side {
+            self.fleet.leave(*host);
+        }
+        self.expect_leader_within(10 * SECOND);
+        self.fleet.unlist(&side);
+    }
+
+    /// Replaces each host in turn, after its successor has started.
+    fn deploy(&mut self) {
+        let is_graceful = self.random.below(2) == 0;
+        self.note(format!("all are replaced, gracefully: {is_graceful}"));
+        for host in self.fleet.hosts() {
+            self.fleet.add(1);
+            self.expect(5 * SECOND, "at most one leads", |it| it.len() <= 1);
+            if is_graceful {
+                self.fleet.leave(host);
+            } else {
+                self.fleet.kill(host);
+            }
+            self.fleet.unlist(&[host]);
+            self.expect_leader_within(FAILOVER_TIME);
+        }
+    }
+
+    fn crash(&mut self) {
+        let (failed, survivors) = self.split();
+        let lag = [0, 50, 320][self.random.below(3)] * SECOND;
+        self.note(format!("{failed:?} crash, and stay listed for {lag:?}"));
+        let is_majority = self.is_majority(&survivors);
+        self.fleet.kill_all(&failed);
+
+        if is_majority {
+            self.expect(FAILOVER_TIME, "at most one leads", |it| it.len() <= 1);
+            self.expect_leader_within(5 * SECOND);
+            return self.fleet.unlist(&failed);
+        }
+
+        // A survivor may have one failed host as its seed. Of two, either leads.
+        let wait = if self.seeds == Seeds::Name {
+            lag
+        } else {
+            MINORITY_WAIT
+        };
+        self.expect(wait.min(FAILOVER_TIME), "at most one leads", |it| {
+            it.len() <= 1
+        });
+        let rest = wait.saturating_sub(FAILOVER_TIME);
+        self.expect(rest, "a minority waits", <[u16]>::is_empty);
+        self.fleet.unlist(&failed);
+        self.expect(FAILOVER_TIME, "at most one leads", |it| it.len() <= 1);
+        self.expect_leader_within(SEED_PERIOD);
+    }
+
+    fn partition(&mut self) {
+        let sides = <[_; 2]>::from(self.split());
+        let longest = if self.seeds == Seeds::Name { 320 } else { 200 };
+        let length = [10, 60, longest][self.random.below(3)] * SECOND;
+        self.note(format!("{sides:?} are cut apart"));
+        let expected = sides
+            .clone()
+            .map(|side| usize::from(self.is_majority(&side)));
+        self.fleet.cut_off(&sides[0]);
+
+        self.fleet.watch(FAILOVER_TIME);
+        let count = |leaders: &[u16], side: &[u16]| {
+            let on_side = leaders.iter().filter(|host| side.contains(host));
+            on_side.count()
+        };
+        // Packet loss can interrupt a leader that has no voter to spare.
+        let is_allowed = |it: &[u16]| (0..2).all(|side| count(it, &sides[side]) <= expected[side]);
+        self.expect(length, "a minority stops", is_allowed);
+        let has_leaders = |it: &Vec<u16>| it.len() == expected.iter().sum::<usize>();
+        let samples = self.fleet.watch(15 * SECOND);
+        let history = self.history.join("\n");
+        assert!(
+            samples.iter().any(has_leaders),
+            "{history}\na majority leads"
+        );
+
+        self.fleet.net.heal();
+        self.fleet.watch(SEED_PERIOD + FAILOVER_TIME);
+    }
+
+    fn run(mut self) {
+        for _ in 0..4 {
+            let hosts = self.fleet.hosts().len();
+            match self.random.below(7) {
+                0 => self.deploy(),
+                1 if hosts < HOSTS_MAX => self.scale_out(),
+                _ if hosts == 1 => self.scale_out(),
+                1 | 2 => self.scale_in(),
+                3 | 4 => self.crash(),
+                _ => self.partition(),
+            }
+            self.expect(SETTLING_TIME, "at most one leads", |it| it.len() <= 1);
+            self.expect_leader_within(10 * SECOND);
+        }
+    }
+}
+
+/// Rule: MAJ-1, MAJ-2, MAJ-3, MAJ-4
+#[test]
+fn minority_stops_majority_leads_and_survivors_lead_again() {
+    for seed in 0..seed_count(repeats(12)) {
+        Search::new(seed.into()).run();
+    }
+}
