@@ -22,15 +22,19 @@ pub(crate) struct Election {
 }
 
 impl Election {
+    /// Joins an election. Without a `quorum`, it needs a majority.
     pub(crate) fn new(
         node: &Handle,
         lifecycle: &Arc<Lifecycle>,
         tags: Meta,
-        quorum: usize,
+        quorum: Option<usize>,
     ) -> Self {
         let election = node.election(move |member| has(member, &tags));
         Self {
-            election: Some(election.quorum(quorum)),
+            election: Some(match quorum {
+                Some(quorum) => election.quorum(quorum),
+                None => election.majority(),
+            }),
             lifecycle: Arc::clone(lifecycle),
         }
     }
@@ -54,6 +58,10 @@ impl Election {
     fn leadership(&self) -> PyResult<Option<(u64, String)>> {
         let leadership = self.with(foca_runtime_tokio::Election::leadership)?;
         Ok(leadership.map(|leadership| (leadership.token, leadership.holder)))
+    }
+
+    fn waiting_for(&self) -> PyResult<Option<String>> {
+        self.with(foca_runtime_tokio::Election::waiting_for)
     }
 
     fn rejected(&self, stored_token: u64) -> PyResult<()> {
