@@ -21,6 +21,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Sends a query to a member and waits for the response, for at most `timeout` (capped at ten
     /// minutes). The member receives it from [`queries`](Self::queries).
     ///
+    /// The query is first retransmitted after 250 ms, so with a shorter `timeout`, one lost
+    /// datagram fails it.
+    ///
     /// The query is delivered at most once, even if datagrams are duplicated. Name and payload
     /// together are limited to 1,024 bytes, the name to 64, and the response to 1,024.
     ///
