@@ -63,3 +63,43 @@ fn deploy_neither_loses_nor_repeats_a_reset() -> Result<()> {
     assert!(ticks.is_sorted_by(|a, b| a + 1 == *b), "{ticks:?}");
     Ok(())
 }
+
+#[test]
+fn survivor_of_a_pair_resets() -> Result<()> {
+    let mut sim = Simulation::new(42);
+    start_host(&mut sim, 1)?;
+    sim.run_for(SECOND);
+    let survivor = start_host(&mut sim, 2)?;
+    sim.run_for(20 * SECOND);
+    sim.kill(&addr(1));
+
+    let mut events = survivor.user_events::<NamedEvent>();
+    let next = async { tokio::time::timeout(20 * SECOND, events.next()).await };
+    let event = sim.block_on(addr(2), next)?.ok_or("no event")?;
+    assert_eq!(event.from, survivor.identity());
+    Ok(())
+}
+
+/// `JobFailing` tells programs apart by this gauge.
+#[test]
+fn only_counters_share_their_leader_hash() -> Result<()> {
+    let hash = |node: &Handle| {
+        let text = node.prometheus();
+        let mut lines = text.lines();
+        lines.find_map(|line| Some(line.strip_prefix("foca_leader_hash ")?.to_owned()))
+    };
+    let mut sim = Simulation::new(42);
+    let (first, second) = (start_host(&mut sim, 1)?, start_host(&mut sim, 2)?);
+    let mailer = sim.start(addr(3), |config| {
+        let config = config.cluster("guide").seeds([addr(1)]);
+        config.tags([("role", "mailer")])
+    })?;
+    let _election = mailer.election(|it| it.tag("role") == "mailer").majority();
+    assert_eq!(hash(&first), None);
+
+    sim.run_for(20 * SECOND);
+    let shared = hash(&first).ok_or("no leader")?;
+    assert_eq!(hash(&second).ok_or("no leader")?, shared);
+    assert_ne!(hash(&mailer).ok_or("no leader")?, shared);
+    Ok(())
+}
