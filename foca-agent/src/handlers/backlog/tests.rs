@@ -76,3 +76,19 @@ async fn new_departures_postpone_each_replay_three_times() {
         assert_eq!(queue.batch_after("failed x"), replay);
     }
 }
+
+#[tokio::test]
+async fn update_does_not_overtake_the_first_join_of_its_list() {
+    let filtered = r#"{"on": "member-leave", "where": "role=", "run": "true"}"#;
+    let handlers = ["true", filtered].map(|it| parse_handler(it).unwrap());
+    let mut queue = Queue::new();
+    queue.backlog = Backlog::new(handlers.into());
+    assert_eq!(queue.batch_after("join b"), "join b");
+
+    // The first handler has yet to get `b` again, and the second has to replay it.
+    let member = Arc::clone(&queue.members["b"]);
+    queue.backlog.insert(LEAVE, 1, &member);
+    queue.backlog.insert(JOIN, 1, &member);
+    assert_eq!(queue.batch_after("join b, update b, failed x"), "failed x");
+    assert_eq!(queue.batch_after(""), "leave b, join b, update b");
+}
