@@ -63,7 +63,14 @@ impl Fleet {
         self.list([host]);
         let listed = Arc::clone(&self.listed);
         let resolver = move |_: &str| {
-            let addrs = Vec::from_iter(listed.lock().unwrap().iter().copied().map(Net::addr));
+            let addrs = Vec::from_iter(
+                listed
+                    .lock()
+                    .expect("no panic")
+                    .iter()
+                    .copied()
+                    .map(Net::addr),
+            );
             let found = (!addrs.is_empty()).then_some(addrs);
             found.ok_or_else(|| ErrorKind::TimedOut.into())
         };
@@ -83,11 +90,14 @@ impl Fleet {
     }
 
     pub(super) fn list(&self, hosts: impl IntoIterator<Item = u16>) {
-        self.listed.lock().unwrap().extend(hosts);
+        self.listed.lock().expect("no panic").extend(hosts);
     }
 
     pub(super) fn unlist(&self, hosts: &[u16]) {
-        self.listed.lock().unwrap().retain(|it| !hosts.contains(it));
+        self.listed
+            .lock()
+            .expect("no panic")
+            .retain(|it| !hosts.contains(it));
     }
 
     pub(super) fn kill_all(&mut self, hosts: &[u16]) {
@@ -124,7 +134,9 @@ impl Fleet {
 
     /// Runs for `time`, and returns the leaders at its end. As in a service, there are reads before.
     pub(super) fn leaders_after(&mut self, seconds: u32) -> Vec<u16> {
-        self.watch(seconds * SECOND).pop().unwrap()
+        self.watch(seconds * SECOND)
+            .pop()
+            .expect("a second or more")
     }
 
     /// Returns the names of the departed members that a host lists.

@@ -83,7 +83,7 @@ impl Search {
 
     fn is_majority(&self, side: &[u16]) -> bool {
         let hosts = self.fleet.hosts();
-        let has_youngest = side.contains(hosts.last().unwrap());
+        let has_youngest = side.contains(hosts.last().expect("a host"));
         hosts.len() <= 2 || 2 * side.len() + usize::from(has_youngest) > hosts.len()
     }
 
