@@ -14,7 +14,7 @@ use crate::stack::tagged_config;
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A candidate in an election with a majority quorum.
+/// A candidate in an election with a quorum of over half.
 #[derive(clap::Args, Debug)]
 pub struct Candidate {
     addr: SocketAddr,

@@ -11,7 +11,6 @@ use crate::election::spec::ElectionSpec;
 use crate::election::state::ElectionState;
 use crate::engine::Engine;
 use crate::jobs::job::{Leader, Standing};
-use crate::jobs::scheduler::Check;
 use crate::{Addressable, Handle};
 
 impl<I, C, B> Handle<I, C, B>
@@ -108,9 +107,8 @@ fn step<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
     for (standing, spec) in elections {
         engine.scheduler.update(now, wall, spec, standing);
         if standing.leader == Leader::Me
-            && let Some(check) = engine.scheduler.poll_check(spec)
+            && let Some(is_new) = engine.scheduler.poll_check(spec)
         {
-            let is_new = check == Check::New;
             let is_confirmed = engine.elect(|election, _| election.confirm_quorum(spec, is_new));
             engine.scheduler.on_check(spec, is_confirmed == Some(true));
         }

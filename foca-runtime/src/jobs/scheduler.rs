@@ -11,14 +11,6 @@ use crate::election::spec::ElectionSpec;
 use crate::jobs::job::{Job, Progress, Run, Standing};
 use crate::jobs::schedule::{Decision, Schedule};
 
-/// A round of pings that confirms a leader's quorum (JOB-4).
-#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) enum Check {
-    Running,
-    /// A tick has become due since the last pings.
-    New,
-}
-
 pub(crate) struct Scheduler<I> {
     schedule: Schedule<I>,
     next_id: u64,
@@ -169,20 +161,16 @@ impl<I> Scheduler<I> {
         }
     }
 
-    /// Returns the check of the quorum that the pending ticks of a leader need, if there are any.
-    pub(crate) fn poll_check(&mut self, spec: &Arc<ElectionSpec<I>>) -> Option<Check> {
-        let mut check = None;
+    /// Returns `None` if an election has no pending tick. Otherwise returns whether one has become
+    /// due since the last pings, and so needs a new check of the quorum (JOB-4).
+    pub(crate) fn poll_check(&mut self, spec: &Arc<ElectionSpec<I>>) -> Option<bool> {
+        let mut is_new = None;
         for job in self.schedule.jobs_of(spec) {
             if job.backlog.pending().is_some() {
-                let own = if job.needs_pings() {
-                    Check::New
-                } else {
-                    Check::Running
-                };
-                check = check.max(Some(own));
+                *is_new.get_or_insert(false) |= job.needs_pings();
             }
         }
-        check
+        is_new
     }
 
     /// Lets the pending ticks of an election begin, if its quorum has responded.

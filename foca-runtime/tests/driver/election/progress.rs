@@ -17,7 +17,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// The generation of the first member.
 const EPOCH: u64 = 1_800_000_000_000;
 
-/// Candidates with a majority quorum. Member 0 is the most senior.
+/// Candidates with a quorum of over half. Member 0 is the most senior.
 struct Cluster {
     net: Net,
     members: Vec<Member>,

@@ -92,7 +92,7 @@ invariants! {
     Progress => "progress";
     /// Healthy members see each other's tag changes in time, even above the rate limit.
     Staleness => "staleness";
-    /// A leader that keeps its majority quorum is not interrupted by what happens to other members,
+    /// A leader that keeps a quorum of over half is not interrupted by what happens to other members,
     /// or by its own metadata changes.
     Tenure => "tenure";
     /// A returning candidate does not replace the leader, and the oldest leads after a cold start.

@@ -1,4 +1,4 @@
-//! The guarantees of jobs under random faults, with a majority quorum and clocks within 30 s.
+//! The guarantees of jobs under random faults, with a quorum of over half and clocks within 30 s.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
