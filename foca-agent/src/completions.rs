@@ -2,9 +2,8 @@
 
 use clap::Command;
 use clap_complete::Shell;
-
-use crate::Failure;
-use crate::util::stdout::put;
+use foca_agent_os::error::Failure;
+use foca_agent_os::stdout::put;
 
 /// Prints the script that completes the subcommands and options of `command` in `shell`.
 pub(crate) fn completions(mut command: Command, shell: Shell) -> Result<(), Failure> {

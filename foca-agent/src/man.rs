@@ -5,8 +5,7 @@ use std::{fs, io, iter};
 
 use clap::{Arg, Command};
 use clap_mangen::Man;
-
-use crate::Failure;
+use foca_agent_os::error::Failure;
 
 /// The footer of every page.
 const SOURCE: &str = concat!("foca-agent ", env!("CARGO_PKG_VERSION"));

@@ -2,29 +2,27 @@
 
 use std::sync::Arc;
 
+use foca_agent_daemon::background_tasks::Services;
+use foca_agent_daemon::bind::{Addresses, log_startup};
+use foca_agent_daemon::context::Context;
+use foca_agent_daemon::election::Election;
+use foca_agent_daemon::event_log::EventLog;
+use foca_agent_daemon::keyring::encryption_policy::EncryptionPolicy;
+use foca_agent_daemon::lifecycle::run_until_signal;
+use foca_agent_daemon::listeners::Listeners;
+use foca_agent_daemon::node::Member;
+use foca_agent_daemon::options::run_args::AgentOptions;
+use foca_agent_daemon::persist::files::Files;
+use foca_agent_daemon::persist::local_tags::LocalTags;
+use foca_agent_daemon::persist::snapshot_load::OnDamage;
+use foca_agent_daemon::startup::Startup;
+use foca_agent_daemon::systemd::Notifier;
+use foca_agent_daemon::{election, http, tags};
+use foca_agent_os::error::Failure;
+use foca_agent_os::hung_files::watch_blocking;
+use foca_agent_os::signals::Signals;
 use foca_runtime_tokio::Transports;
 use tracing::{info, warn};
-
-use crate::Failure;
-use crate::cli::run_args::AgentOptions;
-use crate::context::Context;
-use crate::daemon::background_tasks::Services;
-use crate::daemon::bind::{Addresses, log_startup};
-use crate::daemon::event_log::EventLog;
-use crate::daemon::http;
-use crate::daemon::lifecycle::run_until_signal;
-use crate::daemon::listeners::Listeners;
-use crate::daemon::node::Member;
-use crate::daemon::startup::Startup;
-use crate::daemon::systemd::Notifier;
-use crate::election::{self, Election};
-use crate::keyring::encryption_policy::EncryptionPolicy;
-use crate::persist::files::Files;
-use crate::persist::local_tags::LocalTags;
-use crate::persist::snapshot_load::OnDamage;
-use crate::signals::Signals;
-use crate::tags;
-use crate::util::hung_files::watch_blocking;
 
 /// Runs the agent until a signal makes it leave the cluster.
 pub(crate) async fn run(options: &AgentOptions) -> Result<(), Failure> {

@@ -3,13 +3,12 @@
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::Seed;
 use foca_runtime_tokio::error::{AddressError, AdvertisedError};
 
-use crate::Failure;
-
 /// Parses a local address. It must be `IP:PORT`, because host names are not resolved here.
-pub(crate) fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Failure> {
+pub fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Failure> {
     text.parse().map_err(|_| {
         let ip = text.rsplit_once(':').map(|(ip, _)| format!("{ip}:0"));
         let has_ip = ip.is_some_and(|ip| ip.parse::<SocketAddr>().is_ok());
@@ -23,13 +22,13 @@ pub(crate) fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Fa
 }
 
 /// Parses a seed address, whose port is optional.
-pub(crate) fn seed(argument: &'static str, text: &str) -> Result<Seed, Failure> {
+pub fn seed(argument: &'static str, text: &str) -> Result<Seed, Failure> {
     Seed::with_default_port(text).map_err(|error| Failure::bad_address(argument, text, error))
 }
 
 /// Converts an address error into a `Failure`, which names the command-line `argument` if its value
 /// is malformed.
-pub(crate) fn invalid(argument: &'static str, error: AddressError) -> Failure {
+pub fn invalid(argument: &'static str, error: AddressError) -> Failure {
     let AddressError::Invalid { text, problem } = error else {
         return unusable(error);
     };
@@ -38,7 +37,7 @@ pub(crate) fn invalid(argument: &'static str, error: AddressError) -> Failure {
 
 /// Converts an error from validating or detecting an address into a `Failure`. An error about the
 /// advertised address gets a remedy.
-pub(crate) fn unusable(error: AddressError) -> Failure {
+pub fn unusable(error: AddressError) -> Failure {
     if let AddressError::Seed { seed, error } = error {
         return Failure::bad_seed(&seed.to_string(), error);
     }
@@ -59,7 +58,7 @@ pub(crate) fn unusable(error: AddressError) -> Failure {
 ///
 /// This is common: hosts that share one seed list find themselves in it, and many hosts resolve
 /// their own name to a loopback address.
-pub(crate) fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
+pub fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
     let is_every_address = bound.ip().is_unspecified() && seed.port() == bound.port();
     let is_loopback = seed.ip().is_loopback() && seed.is_ipv4() == bound.is_ipv4();
     seed == bound || (is_every_address && is_loopback)
@@ -67,13 +66,13 @@ pub(crate) fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
 
 /// Returns whether this host has the IP address of `addr`. It finds out by binding an ephemeral
 /// port, which cannot collide with a running agent.
-pub(crate) fn is_assigned(mut addr: SocketAddr) -> bool {
+pub fn is_assigned(mut addr: SocketAddr) -> bool {
     addr.set_port(0);
     !UdpSocket::bind(addr).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
 }
 
 /// Returns the wildcard address in the IP family of `addr`.
-pub(crate) const fn wildcard(addr: SocketAddr) -> IpAddr {
+pub const fn wildcard(addr: SocketAddr) -> IpAddr {
     match addr {
         SocketAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         SocketAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),

@@ -1,12 +1,11 @@
 //! The directories that hold default control sockets.
 
-use std::env;
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder};
-use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::{env, io};
 
 use nix::unistd::{AccessFlags, access, geteuid};
 
@@ -15,7 +14,7 @@ const SYSTEM_DIRECTORY: &str = "/run/foca";
 
 /// A directory in which agents create their control sockets, and clients look for them.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Directory {
+pub struct Directory {
     path: PathBuf,
     /// ID of the user who must own the directory and have sole access to it. It is set if the
     /// parent is world-writable, because another user could then create the directory and
@@ -26,7 +25,7 @@ pub(crate) struct Directory {
 impl Directory {
     /// Returns the directories in which an agent tries to create its control socket, in order of
     /// preference.
-    pub(crate) fn for_agent() -> Vec<Self> {
+    pub fn for_agent() -> Vec<Self> {
         let preferred = Self::from_systemd().or_else(|| {
             if geteuid().is_root() {
                 Some(Self::trusted(SYSTEM_DIRECTORY))
@@ -38,7 +37,7 @@ impl Directory {
     }
 
     /// Returns the directories that client commands search for control sockets.
-    pub(crate) fn for_client() -> Vec<Self> {
+    pub fn for_client() -> Vec<Self> {
         let mut directories = vec![Self::trusted(SYSTEM_DIRECTORY)];
         let others = Self::from_systemd()
             .into_iter()
@@ -54,7 +53,7 @@ impl Directory {
 
     /// Returns the directory of an agent in the user's login session, if `XDG_RUNTIME_DIR` does not
     /// name it, as under cron.
-    pub(crate) fn of_login_session() -> Option<Self> {
+    pub fn of_login_session() -> Option<Self> {
         if Self::from_login_manager().is_some() {
             return None;
         }
@@ -72,7 +71,7 @@ impl Directory {
 
     /// Wraps `path` as a directory that needs no ownership check, because only root or this user
     /// can write to its parent.
-    pub(crate) fn trusted(path: impl Into<PathBuf>) -> Self {
+    pub fn trusted(path: impl Into<PathBuf>) -> Self {
         Self {
             path: path.into(),
             private_to: None,
@@ -86,7 +85,7 @@ impl Directory {
         }
     }
 
-    pub(super) fn from_systemd() -> Option<Self> {
+    pub(crate) fn from_systemd() -> Option<Self> {
         let paths = env::var_os("RUNTIME_DIRECTORY")?;
         let first = paths.as_bytes().split(|byte| *byte == b':').next()?;
         (!first.is_empty()).then(|| Self::trusted(OsStr::from_bytes(first)))
@@ -106,13 +105,14 @@ impl Directory {
         parents.map(|parent| Self::private(&parent, geteuid().as_raw()))
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    /// Returns the path of the directory, which need not exist.
+    pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// Creates the directory if it is missing, and then checks its owner and mode if it must be
     /// private. The parent directory must already exist.
-    pub(crate) fn create(&self) -> io::Result<()> {
+    pub fn create(&self) -> io::Result<()> {
         let mode = self.private_to.map_or(0o750, |_| 0o700);
         match DirBuilder::new().mode(mode).create(&self.path) {
             Err(error) if !self.path.is_dir() => Err(error),
@@ -121,7 +121,7 @@ impl Directory {
     }
 
     /// Checks that an agent could create a socket here, without changing any file.
-    pub(crate) fn check(&self) -> io::Result<()> {
+    pub fn check(&self) -> io::Result<()> {
         let nearest = match self.path.parent() {
             Some(parent) if fs::symlink_metadata(&self.path).is_err() => parent,
             _ => self.verify().map(|()| self.path())?,
@@ -131,7 +131,7 @@ impl Directory {
 
     /// Checks that the directory exists, belongs to the expected user and is closed to all others.
     /// Always succeeds for a directory that need not be private.
-    pub(crate) fn verify(&self) -> io::Result<()> {
+    pub fn verify(&self) -> io::Result<()> {
         let Some(uid) = self.private_to else {
             return Ok(());
         };

@@ -10,7 +10,7 @@ use foca_runtime_tokio::{MemberView, NodeId};
 const CHARS_MAX: usize = 64;
 
 /// Parses and validates the value of `--name`.
-pub(crate) fn parse_name(text: &str) -> Result<String, String> {
+pub fn parse_name(text: &str) -> Result<String, String> {
     let name = text.trim();
     if name.is_empty() {
         return Err("a name cannot be empty".to_owned());
@@ -27,7 +27,7 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
 }
 
 /// Truncates untrusted text and replaces its control characters, so that it is safe to display.
-pub(crate) fn printable(text: &str) -> String {
+pub fn printable(text: &str) -> String {
     sanitize(&truncated(text))
 }
 
@@ -36,49 +36,50 @@ pub(crate) fn truncated(text: &str) -> String {
 }
 
 /// Returns whether `word` is the member's name, its address, or its IP address without the port.
-pub(crate) fn matches_member(word: &str, member: &MemberView<NodeId>) -> bool {
+pub fn matches_member(word: &str, member: &MemberView<NodeId>) -> bool {
     let addr = member.id.socket_addr().to_string();
     is_name_of(word, member.name(), &addr)
 }
 
-pub(crate) fn is_name_of(word: &str, name: &str, addr: &str) -> bool {
+/// Returns whether `word` is a member's name, its address, or its IP address.
+pub fn is_name_of(word: &str, name: &str, addr: &str) -> bool {
     let ip = addr.rsplit_once(':').map_or(addr, |(ip, _)| ip);
     [name, addr, ip, ip.trim_matches(['[', ']'])].contains(&word)
 }
 
 /// Returns the error message for a name or address that matches no member.
-pub(crate) fn unknown_name(word: &str) -> String {
+pub fn unknown_name(word: &str) -> String {
     format!("no member is called {word}")
 }
 
 /// Returns the error message for a name that matches no current member, with a hint on how to list
 /// the members that have left.
-pub(crate) fn unknown_current_member(word: &str) -> String {
+pub fn unknown_current_member(word: &str) -> String {
     unknown_name(word) + LEFT_MEMBERS_HINT
 }
 
 /// Hint on how to list members that have left. It is appended to the errors of commands that ignore
 /// such members.
-pub(crate) const LEFT_MEMBERS_HINT: &str =
-    "; `foca-agent members --all` also lists those that left";
+pub const LEFT_MEMBERS_HINT: &str = "; `foca-agent members --all` also lists those that left";
 
 /// Error message for filters that match no member.
-pub(crate) const NO_FILTER_MATCH: &str = "no member has such tags";
+pub const NO_FILTER_MATCH: &str = "no member has such tags";
 
 /// Returns a member's name, or its address if it has no name.
-pub(crate) fn called<'a>(name: &'a str, addr: &'a str) -> &'a str {
+pub fn called<'a>(name: &'a str, addr: &'a str) -> &'a str {
     match name {
         "" => addr,
         name => name,
     }
 }
 
-pub(crate) fn name_or_addr(member: &MemberView<NodeId>) -> String {
+/// Returns the printable name of a member, or its address if it has none.
+pub fn name_or_addr(member: &MemberView<NodeId>) -> String {
     called(&name(member), &member.id.socket_addr().to_string()).to_owned()
 }
 
 /// Formats an address with the member's name, if any: `10.0.0.3:7946 (db3)`.
-pub(crate) fn with_name(addr: impl Display, name: &str) -> String {
+pub fn with_name(addr: impl Display, name: &str) -> String {
     match name {
         "" => addr.to_string(),
         name => format!("{addr} ({name})"),
@@ -86,7 +87,7 @@ pub(crate) fn with_name(addr: impl Display, name: &str) -> String {
 }
 
 /// Formats a member count, such as `4 members`.
-pub(crate) fn members(number: usize) -> String {
+pub fn members(number: usize) -> String {
     match number {
         1 => "1 member".to_owned(),
         number => format!("{number} members"),
@@ -94,7 +95,7 @@ pub(crate) fn members(number: usize) -> String {
 }
 
 /// Joins the first five items, and appends `...` if there are more.
-pub(crate) fn few(items: impl IntoIterator<Item = impl Into<String>>, separator: &str) -> String {
+pub fn few(items: impl IntoIterator<Item = impl Into<String>>, separator: &str) -> String {
     const MAX: usize = 5;
     let first = items.into_iter().take(MAX + 1).map(Into::into);
     let mut first: Vec<String> = first.collect();
@@ -104,7 +105,8 @@ pub(crate) fn few(items: impl IntoIterator<Item = impl Into<String>>, separator:
     first.join(separator)
 }
 
-pub(crate) fn name(member: &MemberView<NodeId>) -> String {
+/// Returns the printable name of a member, which may be empty.
+pub fn name(member: &MemberView<NodeId>) -> String {
     printable(member.name())
 }
 

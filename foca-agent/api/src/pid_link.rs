@@ -9,20 +9,20 @@ use std::{env, fs, process};
 
 use tracing::warn;
 
-use crate::control::directory::Directory;
+use crate::directory::Directory;
 
 /// A symlink in systemd's `RUNTIME_DIRECTORY`, removed on drop.
-pub(crate) struct PidLink(PathBuf);
+pub struct PidLink(PathBuf);
 
 impl PidLink {
     /// Returns the path of the link of process `pid`, or `None` outside a systemd unit.
-    pub(crate) fn path(pid: u32) -> Option<PathBuf> {
+    pub fn path(pid: u32) -> Option<PathBuf> {
         // Without the extension `.sock`, so that discovery does not count the agent twice.
         Some(Directory::from_systemd()?.path().join(format!("pid-{pid}")))
     }
 
     /// Links this process to `socket`, if it runs in a systemd unit.
-    pub(super) fn create(socket: &Path) -> Option<Self> {
+    pub fn create(socket: &Path) -> Option<Self> {
         // Containers set `RUNTIME_DIRECTORY` too, and may share it although each runs as PID 1.
         env::var_os("INVOCATION_ID")?;
         let link = Self::path(process::id())?;

@@ -2,7 +2,10 @@
 
 /// Prefix of the query and event names that are reserved for the agent. User events, user queries
 /// and handlers cannot have such names.
-pub(crate) const RESERVED_PREFIX: char = '_';
+pub const RESERVED_PREFIX: char = '_';
 
 /// Environment variable that holds the secret. Tags are public, so a tags file cannot set it.
-pub(crate) const SECRET_VARIABLE: &str = "FOCA_SECRET";
+pub const SECRET_VARIABLE: &str = "FOCA_SECRET";
+
+/// The environment variable that `standby` sets for its agent.
+pub const WRAPPED_VAR: &str = "FOCA_UNDER_STANDBY";

@@ -4,26 +4,27 @@ use std::fmt;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use foca_agent_os::error::Failure;
+#[cfg(unix)]
+use foca_agent_os::file::create_private;
+use foca_agent_os::file::sync_and_close;
+use foca_agent_os::hung_files::watch;
+use foca_agent_os::stdout::put;
+use foca_agent_os::thread::unblock;
 use foca_runtime_tokio::Secret;
 use foca_runtime_tokio::crypto::{ClusterTag, SealingKey};
 #[cfg(unix)]
 use tracing::warn;
 
-use crate::Failure;
-#[cfg(unix)]
-use crate::util::file::create_private;
-use crate::util::file::sync_and_close;
-use crate::util::hung_files::watch;
-use crate::util::reserved_names::SECRET_VARIABLE;
-use crate::util::stdout::put;
-use crate::util::thread::unblock;
+use crate::reserved_names::SECRET_VARIABLE;
 
 /// Name of the systemd credential that holds the secret.
 const CREDENTIAL: &str = "foca-secret";
 
 /// A location from which the secret is read.
 #[derive(Clone)]
-pub(crate) enum Source {
+pub enum Source {
+    /// The file of `--secret-file`.
     File(PathBuf),
     /// The environment variable [`SECRET_VARIABLE`].
     Variable,
@@ -34,7 +35,7 @@ pub(crate) enum Source {
 impl Source {
     /// Returns where to read the secret from: `file` if given, else the `FOCA_SECRET` environment
     /// variable, else the systemd credential. Returns `None` if none of them is present.
-    pub(crate) fn find(file: Option<&Path>) -> Option<Self> {
+    pub fn find(file: Option<&Path>) -> Option<Self> {
         let credential = || {
             let directory = std::env::var_os("CREDENTIALS_DIRECTORY")?;
             let path = Path::new(&directory).join(CREDENTIAL);
@@ -53,7 +54,7 @@ impl Source {
     }
 
     /// Returns the remark to log when a reload finds the secret unchanged.
-    pub(crate) const fn unchanged_note(&self) -> &'static str {
+    pub const fn unchanged_note(&self) -> &'static str {
         match self {
             Self::File(_) => "as before",
             Self::Variable => "as before: only a restart changes a variable",
@@ -87,7 +88,7 @@ impl Source {
 
     /// Like [`read`](Self::read), but does not block the thread that drives the node. May never
     /// complete, because the file can be a pipe, and warns if it takes long.
-    pub(crate) async fn load(&self, cluster: ClusterTag) -> Result<Secret, Failure> {
+    pub async fn load(&self, cluster: ClusterTag) -> Result<Secret, Failure> {
         let source = self.clone();
         let path = match self {
             Self::File(path) | Self::Credential(path) => Some(path),
@@ -98,7 +99,7 @@ impl Source {
     }
 
     /// Reads the secret and returns its keys for `cluster`, in order. May block.
-    pub(crate) fn keys(&self, cluster: ClusterTag) -> Result<Vec<SealingKey>, Failure> {
+    pub fn keys(&self, cluster: ClusterTag) -> Result<Vec<SealingKey>, Failure> {
         let keys = self.read(cluster)?.keys(cluster);
         keys.map_err(|error| Failure::Secret(error.to_string()))
     }
@@ -125,7 +126,7 @@ impl fmt::Display for Source {
 }
 
 /// Writes the lines of a secret to a new file, or to stdout if `file` is `None`.
-pub(crate) fn write_secret(secret: &str, file: Option<&Path>) -> Result<(), Failure> {
+pub fn write_secret(secret: &str, file: Option<&Path>) -> Result<(), Failure> {
     let Some(path) = file else {
         return put(secret);
     };

@@ -6,10 +6,10 @@ use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use foca_runtime_tokio::{Config, Handle, NodeId, Transports, View};
 use serde::{Deserialize, Serialize};
 
-use crate::util::member_names::printable;
+use crate::member_names::printable;
 
 /// Name of the built-in query that every agent responds to with its [`Status`].
-pub(crate) const STATUS: &str = "_status";
+pub const STATUS: &str = "_status";
 
 /// Maximum number of unresponsive peers that a status response lists.
 const SILENT_MAX: usize = 32;
@@ -17,32 +17,36 @@ const SILENT_MAX: usize = 32;
 /// The response to a [`STATUS`] query. Other versions may add or omit fields.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
-pub(crate) struct Status {
-    pub(crate) version: String,
+pub struct Status {
+    /// The version of the agent.
+    pub version: String,
     /// Fingerprint of the membership view. Agents that see the same members have the same one.
-    pub(crate) view: String,
-    pub(crate) members: usize,
+    pub view: String,
+    /// Number of active members in its view.
+    pub members: usize,
     /// Number of times the process stalled.
-    pub(crate) stalls: u64,
+    pub stalls: u64,
     /// Peers that did not respond to this agent's probes, most recent failure first.
-    pub(crate) silent: Vec<UnresponsivePeer>,
+    pub silent: Vec<UnresponsivePeer>,
     /// The agent's transport and protocol settings.
-    pub(crate) tuning: Option<ActiveTuning>,
+    pub tuning: Option<ActiveTuning>,
 }
 
 /// An agent's effective transport and protocol settings, which should be the same on all members.
 /// Times are in seconds.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
-pub(crate) struct ActiveTuning {
-    pub(crate) transport: String,
+pub struct ActiveTuning {
+    /// The value of `--transport`.
+    pub transport: String,
     probe_interval: f64,
     pause_tolerance: f64,
     datagram_size: usize,
 }
 
 impl ActiveTuning {
-    pub(crate) fn new(config: &Config, transports: Transports) -> Self {
+    /// Takes the settings from those of a running node.
+    pub fn new(config: &Config, transports: Transports) -> Self {
         Self {
             transport: transports.to_string(),
             probe_interval: config.probe_period.as_secs_f64(),
@@ -52,7 +56,7 @@ impl ActiveTuning {
     }
 
     /// Returns each setting as text, such as `transport tcp`.
-    pub(crate) fn describe(&self) -> [String; 4] {
+    pub fn describe(&self) -> [String; 4] {
         [
             format!("transport {}", printable(&self.transport)),
             format!("probe interval {}s", self.probe_interval),
@@ -65,12 +69,13 @@ impl ActiveTuning {
 /// A peer that did not respond to some of an agent's probes.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(from = "WirePeer", into = "WirePeer")]
-pub(crate) struct UnresponsivePeer {
-    pub(crate) addr: SocketAddr,
+pub struct UnresponsivePeer {
+    /// The advertised address of the peer.
+    pub addr: SocketAddr,
     /// Number of failed probes.
-    pub(crate) times: u64,
+    pub times: u64,
     /// Seconds since the most recent failed probe.
-    pub(crate) ago: u64,
+    pub ago: u64,
 }
 
 /// The JSON encoding of [`UnresponsivePeer`]. It is an array rather than an object, so that more
@@ -90,7 +95,8 @@ impl From<UnresponsivePeer> for WirePeer {
 }
 
 impl Status {
-    pub(crate) fn capture(handle: &Handle, tuning: ActiveTuning) -> Self {
+    /// Returns the current status of a node.
+    pub fn capture(handle: &Handle, tuning: ActiveTuning) -> Self {
         let view = handle.view();
         let mut failures = handle.diagnostics().probe_failures;
         // The response has only addresses, so these failures would count for the successor.
@@ -115,7 +121,7 @@ impl Status {
 
     /// Serializes the status as JSON. If it is too large for a response, omits unresponsive peers
     /// until it fits, starting with the oldest failure.
-    pub(crate) fn into_json(mut self) -> Vec<u8> {
+    pub fn into_json(mut self) -> Vec<u8> {
         loop {
             // Serializing numbers and strings cannot fail.
             let text = serde_json::to_vec(&self).unwrap_or_default();

@@ -5,16 +5,16 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use foca_agent_api::connect::connect;
+use foca_agent_api::directory::Directory;
+use foca_agent_api::responses::{BODY_BYTES_MAX, WARNING_HEADER};
+use foca_agent_os::error::Failure;
 use foca_http::HEAD_BYTES_MAX;
 use serde::de::DeserializeOwned;
 
-use crate::cli::client_args::ClientOptions;
-use crate::client::output::warn;
-use crate::client::schema::{ErrorResponse, Info, Member, MemberList};
-use crate::control::BODY_BYTES_MAX;
-use crate::control::directory::Directory;
-use crate::control::request::WARNING_HEADER;
-use crate::{Failure, control};
+use crate::options::ClientOptions;
+use crate::output::warn;
+use crate::schema::{ErrorResponse, Info, Member, MemberList};
 
 /// The environment variable that names the control socket.
 const AGENT_ENV_VAR: &str = "FOCA_AGENT";
@@ -33,7 +33,7 @@ const READ_ONLY: &str = "this node is read-only, because it is embedded in an ap
     supports only `members`, `log`, `wait`, and `info` without a member";
 
 /// A client for the control socket of one agent.
-pub(crate) struct Agent {
+pub struct Agent {
     path: PathBuf,
     read_timeout: Duration,
 }
@@ -50,7 +50,7 @@ impl Agent {
     }
 
     /// Finds the only agent in the default directories.
-    pub(crate) fn discover() -> Result<Self, Failure> {
+    pub fn discover() -> Result<Self, Failure> {
         let mut found = SocketScan::default();
         let directories = Directory::for_client().into_iter();
         let mut searched: Vec<_> = directories.map(|dir| found.search(&dir)).collect();
@@ -88,7 +88,7 @@ impl Agent {
     }
 
     /// Returns a client for the same agent whose reads time out after `timeout` plus [`GRACE`].
-    pub(crate) fn with_timeout(&self, timeout: Duration) -> Self {
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
         Self {
             path: self.path.clone(),
             read_timeout: timeout.saturating_add(GRACE),
@@ -111,7 +111,7 @@ impl Agent {
         );
         check_length(&head, HEAD_BYTES_MAX)?;
         check_length(body, BODY_BYTES_MAX)?;
-        let mut stream = control::connect(&self.path, head_timeout).map_err(io_failure)?;
+        let mut stream = connect(&self.path, head_timeout).map_err(io_failure)?;
         write!(stream, "{head}{body}").map_err(io_failure)?;
 
         // From here on, a command may have taken effect despite an error.
@@ -161,12 +161,12 @@ impl Agent {
     /// Returns whether a process listens on the control socket.
     pub(crate) fn is_listening(&self) -> bool {
         // A full backlog means that the process is stopped or hangs.
-        control::connect(&self.path, DISCOVERY_TIMEOUT)
+        connect(&self.path, DISCOVERY_TIMEOUT)
             .map_or_else(|error| error.kind() == ErrorKind::WouldBlock, |_| true)
     }
 
     /// Fetches the agent's own status.
-    pub(crate) fn info(&self) -> Result<Info, Failure> {
+    pub fn info(&self) -> Result<Info, Failure> {
         parse(&self.request_text("GET /v1/info", "")?)
     }
 
@@ -284,7 +284,7 @@ impl SocketScan {
             if path.extension().is_none_or(|extension| extension != "sock") {
                 continue;
             }
-            match control::connect(&path, DISCOVERY_TIMEOUT) {
+            match connect(&path, DISCOVERY_TIMEOUT) {
                 Err(error) if error.kind() != ErrorKind::WouldBlock => {
                     self.record_error(&path, &error);
                 }

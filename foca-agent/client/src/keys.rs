@@ -5,12 +5,17 @@
 //! encrypted with it, from an address that is not in the cluster.
 
 use std::collections::BTreeSet;
-use std::fmt;
-use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
+use foca_agent_api::address;
+use foca_agent_api::keys::{cluster_tag, key_name};
+use foca_agent_api::secret_source::Source;
+use foca_agent_os::error::Failure;
+use foca_agent_os::stdout::put;
+use foca_agent_os::thread::unblock;
 use foca_runtime_tokio::crypto::{ClusterTag, KeyId, Plaintext, SealedEnvelope, SealingKey};
 use foca_runtime_tokio::io::Instant;
 use foca_runtime_tokio::protocol::{Node, Reject};
@@ -23,14 +28,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tracing::subscriber::{NoSubscriber, with_default};
 
-use crate::Failure;
-use crate::cli::args::KeysOptions;
-use crate::keyring::encryption_policy::cluster_tag;
-use crate::keyring::report::key_name;
-use crate::keyring::source::Source;
-use crate::util::address;
-use crate::util::stdout::put;
-use crate::util::thread::unblock;
+use crate::key_options::KeysOptions;
 
 /// Number of datagrams in each of a key's two turns. If 20 % of all datagrams are lost, an attempt
 /// fails with a chance of 0.36, and all 24 fail in less than one of a billion checks.
@@ -73,7 +71,7 @@ struct Prober {
 
 /// Prints the keys that each member accepts and uses. Succeeds only if every member accepts all
 /// configured keys, and encrypts with no key other than the first.
-pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
+pub async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     let source = Source::find(options.secret_file.as_deref());
     let source = source.ok_or_else(|| Failure::Secret("--secret-file is missing".to_owned()))?;
     let cluster = cluster_tag(options.cluster.as_deref());

@@ -1,14 +1,15 @@
 //! Arguments of the subcommands that use the control socket.
 
+#![expect(missing_docs, reason = "clap would show a doc comment as help")]
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
-
-use crate::tags::parse_tag;
-use crate::util::time::parse_time;
+use foca_agent_api::tag::parse_tag;
+use foca_agent_os::time::parse_time;
 
 const AGENT_HELP: &str = "Control socket of the agent. Defaults to the FOCA_AGENT environment \
     variable, then to the only agent on this host";
@@ -18,7 +19,7 @@ const FILTER_HELP: &str = "Select members by name, address or tag: role=web, rol
 
 #[derive(Debug, Subcommand)]
 #[command(defer = true)]
-pub(crate) enum ClientAction {
+pub enum ClientAction {
     /// List cluster members and their tags.
     Members(MembersOptions),
     /// Show the cluster events that a running agent has recorded.
@@ -117,7 +118,7 @@ fn one_of(names: &[&'static str]) -> impl TypedValueParser<Value = String> + use
 
 // Options shared by all client commands. A doc comment would replace each command's description.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct ClientOptions {
+pub struct ClientOptions {
     #[arg(long, value_name = "PATH", help = AGENT_HELP)]
     pub(crate) agent: Option<PathBuf>,
 
@@ -127,7 +128,7 @@ pub(crate) struct ClientOptions {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct MembersOptions {
+pub struct MembersOptions {
     #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
 
@@ -145,7 +146,7 @@ pub(crate) struct MembersOptions {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct LogOptions {
+pub struct LogOptions {
     #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
 
@@ -168,7 +169,7 @@ pub(crate) struct LogOptions {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct InfoOptions {
+pub struct InfoOptions {
     /// Name or address of a member to diagnose from the reports of all members. If omitted, shows
     /// the agent's own status.
     #[arg(value_name = "MEMBER")]
@@ -180,7 +181,7 @@ pub(crate) struct InfoOptions {
 
 #[derive(Args, Debug)]
 #[command(after_help = "Exits with 1 if a member does not respond.")]
-pub(crate) struct PingOptions {
+pub struct PingOptions {
     #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
 
@@ -190,7 +191,7 @@ pub(crate) struct PingOptions {
 
 #[derive(Args, Debug)]
 #[command(after_help = "Exits with 1 if a member does not respond or its handler fails.")]
-pub(crate) struct QueryOptions {
+pub struct QueryOptions {
     /// Query name.
     #[arg(value_name = "NAME")]
     pub(crate) name: String,
@@ -220,7 +221,7 @@ pub(crate) struct QueryOptions {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct EventOptions {
+pub struct EventOptions {
     /// Event name, such as deploy.
     #[arg(value_name = "NAME")]
     pub(crate) name: String,
@@ -235,7 +236,7 @@ pub(crate) struct EventOptions {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct ForgetOptions {
+pub struct ForgetOptions {
     /// Name or address of a member that is down or has left, or filters such as role=worker to
     /// select all such members that match.
     #[arg(value_name = "MEMBER|FILTER", required_unless_present = "state")]
@@ -250,7 +251,7 @@ pub(crate) struct ForgetOptions {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct TagsOptions {
+pub struct TagsOptions {
     /// Tags to set; KEY= removes a tag. Changes are lost on restart unless the agent runs with
     /// --state.
     #[arg(value_name = "KEY=VALUE", value_parser = parse_tag_change)]
@@ -262,7 +263,7 @@ pub(crate) struct TagsOptions {
 
 #[derive(Args, Debug)]
 #[command(after_help = "Exits with 12 on timeout, or with 10 if no agent has responded.")]
-pub(crate) struct WaitOptions {
+pub struct WaitOptions {
     /// Number of members that must be alive, including the agent itself, followed by optional
     /// filters. Then waits up to a second for tags that have not arrived. If omitted, waits until
     /// the agent is ready. An agent that gets no response from any peer for ten seconds counts as
@@ -285,7 +286,7 @@ pub(crate) struct WaitOptions {
                   is no leader, with 10 if the agent does not respond, and with 1 if it has no \
                   --election."
 )]
-pub(crate) struct LeadOptions {
+pub struct LeadOptions {
     /// Program to run, and its arguments. No shell is involved.
     #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
     pub(crate) command: Vec<OsString>,
@@ -308,7 +309,7 @@ pub(crate) struct LeadOptions {
     after_help = "Exits with 1 if no seed responds within 5 s. A long list takes up to 8 s for every 64 \
     seeds. The agent keeps retrying."
 )]
-pub(crate) struct JoinOptions {
+pub struct JoinOptions {
     /// Seeds to add, as HOST, HOST:PORT or dnssrv+NAME.
     #[arg(value_name = "ADDR", required = true)]
     pub(crate) seeds: Vec<String>,
@@ -318,7 +319,7 @@ pub(crate) struct JoinOptions {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct ReloadOptions {
+pub struct ReloadOptions {
     /// Process ID of the agent, for ExecReload= in a systemd unit. If RUNTIME_DIRECTORY has no link
     /// to its control socket, the process gets SIGHUP instead, and errors are only logged.
     #[arg(long, conflicts_with_all = ["agent", "json"])]
@@ -343,13 +344,18 @@ fn parse_tag_change(text: &str) -> Result<(String, String), String> {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
+    use clap::Command;
 
-    use crate::cli::args::Arguments;
+    use super::*;
 
     #[test]
     fn tags_command_rejects_a_filter() {
-        let parses = |tag| Arguments::try_parse_from(["foca-agent", "tags", tag]).is_ok();
+        let root = || ClientAction::augment_subcommands(Command::new("foca-agent"));
+        let parses = |tag| {
+            root()
+                .try_get_matches_from(["foca-agent", "tags", tag])
+                .is_ok()
+        };
         assert!(!parses("drain!=x"));
         assert!(parses("drain=x!") && parses("drain!="));
     }

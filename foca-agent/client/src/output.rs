@@ -4,11 +4,10 @@
 use std::fmt::Display;
 use std::io::{Write as _, stderr};
 
+use foca_agent_os::blocking::Blocking;
+use foca_agent_os::error::Failure;
+use foca_agent_os::stdout::put;
 use foca_runtime_tokio::text::{escape_json, sanitize, sanitize_lines};
-
-use crate::Failure;
-use crate::util::blocking::Blocking;
-use crate::util::stdout::put;
 
 pub(crate) fn print_text(text: &str) -> Result<(), Failure> {
     put(&sanitize_lines(text))

@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use argon2::{Algorithm, Argon2, Params, Version};
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::Secret;
 use foca_runtime_tokio::crypto::ClusterTag;
 use foca_runtime_tokio::error::SecretError;
 use tracing::warn;
-
-use crate::Failure;
 
 /// A shorter line has never been accepted as a passphrase.
 const CHARS_MIN: usize = 12;
@@ -93,8 +92,9 @@ fn derive_key(passphrase: &str, ClusterTag(tag): ClusterTag) -> argon2::Result<[
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_api::keys::cluster_tag;
+
     use super::*;
-    use crate::keyring::encryption_policy::cluster_tag;
 
     const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
     const PASSPHRASE: &str = "correct horse battery staple";

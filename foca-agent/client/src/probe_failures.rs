@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use foca_agent_api::member_ref::MemberRef;
+use foca_agent_api::status::{Status, UnresponsivePeer};
 use serde::Serialize;
 
-use crate::client::schema::{Member, MemberRef};
-use crate::peer_api::status::{Status, UnresponsivePeer};
+use crate::schema::Member;
 
 /// Age in seconds below which a probe failure counts as recent.
 pub(crate) const HOUR: u64 = 3_600;

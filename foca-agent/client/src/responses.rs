@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::io::{self, BufRead as _};
 use std::time::Duration;
 
+use foca_agent_api::member_names::{few, with_name};
+use foca_agent_api::member_ref::MemberRef;
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::text::sanitize;
 use serde_json::{Value, json};
 
-use crate::Failure;
-use crate::client::connection::{Agent, incomplete, parse};
-use crate::client::output::warn;
-use crate::client::schema::{Member, MemberRef, Response};
-use crate::client::selector::{Selector, reject_split_filter};
-use crate::util::member_names::{few, with_name};
+use crate::connection::{Agent, incomplete, parse};
+use crate::output::warn;
+use crate::schema::{Member, Response};
+use crate::selector::{Selector, reject_split_filter};
 
 pub(crate) struct Query<'a> {
     pub(crate) name: &'a str,
@@ -65,7 +66,7 @@ impl<'a> Query<'a> {
             "payload": self.payload,
             "tag": selector.filter_texts(),
             "member": selector.names,
-            "timeout": crate::util::time::seconds_rounded_up(self.timeout),
+            "timeout": foca_agent_os::time::seconds_rounded_up(self.timeout),
         }))
     }
 

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use foca_agent_api::election::ElectionStatus;
+use foca_agent_api::member_ref::MemberRef;
+use foca_agent_api::status::ActiveTuning;
+use foca_agent_os::faults::Fault;
 use serde::{Deserialize, Serialize};
-
-use crate::election::ElectionStatus;
-use crate::faults::Fault;
-use crate::peer_api::status::ActiveTuning;
-pub(crate) use crate::util::member_ref::MemberRef;
 
 /// The response of `GET /v1/info`.
 #[derive(Deserialize)]
-pub(crate) struct Info {
-    pub(crate) addr: String,
+pub struct Info {
+    /// The advertised address.
+    pub addr: String,
     pub(crate) name: String,
-    pub(crate) cluster: String,
+    /// The cluster name, which may be empty.
+    pub cluster: String,
     pub(crate) version: String,
     pub(crate) started: f64,
     pub(crate) not_ready: Option<String>,
@@ -39,7 +40,7 @@ pub(crate) struct Info {
     /// The agent's transport and protocol settings. Embedded nodes do not send them.
     pub(crate) tuning: Option<ActiveTuning>,
     /// Absent without `--election`.
-    pub(crate) election: Option<ElectionStatus>,
+    pub election: Option<ElectionStatus>,
 }
 
 /// The number of members in each state.
@@ -161,13 +162,15 @@ pub(crate) struct Target {
 
 /// The body of a response with an error status.
 #[derive(Deserialize)]
-pub(crate) struct ErrorResponse {
-    pub(crate) error: ErrorDetail,
+pub struct ErrorResponse {
+    /// What went wrong.
+    pub error: ErrorDetail,
 }
 
 /// A machine-readable error code and a human-readable message.
 #[derive(Deserialize)]
-pub(crate) struct ErrorDetail {
+pub struct ErrorDetail {
     pub(crate) code: String,
-    pub(crate) message: String,
+    /// The message for the operator.
+    pub message: String,
 }

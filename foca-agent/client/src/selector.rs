@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use foca_agent_api::member_names::is_name_of;
+use foca_agent_os::error::Failure;
 use foca_http::Filter;
 use foca_http::filter_check::{Finding, check_filters, explain_no_match, find_conflict};
 use form_urlencoded::Serializer;
 
-use crate::Failure;
-use crate::client::connection::Agent;
-use crate::client::output::warn;
-use crate::client::schema::Member;
-use crate::util::member_names::is_name_of;
+use crate::connection::Agent;
+use crate::output::warn;
+use crate::schema::Member;
 
 pub(crate) struct Selector<'a> {
     pub(crate) filters: Vec<Filter>,

@@ -2,52 +2,28 @@
 //! error.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 
-use clap::{Arg, Args, ValueHint};
-
-use crate::Failure;
-use crate::cli::handler_spec::Handler;
+use clap::Args;
+use foca_agent_os::error::Failure;
 
 /// The client commands other than `members`.
-pub(crate) const COMMANDS: [&str; 13] = [
+pub const COMMANDS: [&str; 13] = [
     "log", "info", "ping", "query", "event", "forget", "tags", "wait", "lead", "join", "leave",
     "reload", "standby",
 ];
 
 #[derive(Args, Debug)]
-pub(crate) struct ClientOptions {
+#[expect(missing_docs, reason = "clap would show a doc comment as help")]
+pub struct ClientOptions {
     #[arg(allow_hyphen_values = true, hide = true)]
     ignored: Vec<OsString>,
 }
 
-pub(crate) fn client_failure() -> Failure {
+/// Returns the error of every such command.
+pub fn client_failure() -> Failure {
     let problem = "this command needs a control socket, which is not supported on Windows; run it \
                    on a Linux or macOS member, or start the agent with --http";
     Failure::NoAgent(problem.to_owned())
-}
-
-/// Replaces an option of `run` by its stand-in, if it needs Unix.
-pub(crate) fn reject_option(arg: Arg) -> Arg {
-    let arg = match arg.get_id().as_str() {
-        "control" => arg.value_parser(parse_control),
-        "handler" => arg.value_name("COMMAND").value_parser(parse_handler),
-        _ => return arg,
-    };
-    // Completions describe hidden options too, and would offer files for a path.
-    let arg = arg.help(None).long_help(None);
-    arg.hide(true).value_hint(ValueHint::Unknown)
-}
-
-fn parse_control(path: &str) -> Result<PathBuf, &'static str> {
-    match path {
-        "none" => Ok(path.into()),
-        _ => Err("control sockets are not supported on Windows"),
-    }
-}
-
-fn parse_handler(_: &str) -> Result<Handler, &'static str> {
-    Err("handlers are not supported on Windows; watch the file of --members-json instead")
 }
 
 #[cfg(all(test, unix))]
@@ -57,7 +33,7 @@ mod tests {
     use clap::{Command, Subcommand as _};
 
     use super::*;
-    use crate::cli::client_args::ClientAction;
+    use crate::options::ClientAction;
 
     #[test]
     fn every_client_command_has_a_stand_in() {

@@ -2,27 +2,27 @@
 
 use std::sync::Arc;
 
+use foca_agent_api::status::ActiveTuning;
+use foca_agent_handlers::running::Handlers;
+use foca_agent_os::error::Failure;
+use foca_agent_os::signals::Hangups;
+use foca_agent_os::tasks::Tasks;
 use foca_http::StatusService;
 
-use crate::Failure;
 use crate::context::Context;
 use crate::context::lifecycle_requests::Requests;
-use crate::daemon::http_extension::{Audience, Extension};
-use crate::daemon::listeners::Listeners;
-use crate::daemon::reload::Reloader;
-use crate::daemon::systemd::Notifier;
 use crate::election::standby_check::is_wrapped;
-use crate::handlers::Handlers;
+use crate::http_extension::{Audience, Extension};
 use crate::keyring::rotation::{Rotation, watch};
+use crate::listeners::Listeners;
 use crate::peer_api::dispatcher::Dispatcher;
-use crate::peer_api::status::ActiveTuning;
 use crate::persist::files::Files;
 use crate::persist::writer::{WriterTask, write_when_ready};
-use crate::signals::Hangups;
-use crate::util::tasks::Tasks;
+use crate::reload::Reloader;
+use crate::systemd::Notifier;
 
 /// The tasks that run beside the node. Dropping this value aborts them.
-pub(crate) struct Services {
+pub struct Services {
     pub(crate) notifier: Notifier,
     pub(crate) requests: Arc<Requests>,
     /// The tasks that write the member files and the state file. Each writes once more after the
@@ -38,7 +38,7 @@ pub(crate) struct Services {
 impl Services {
     /// Starts the background tasks: systemd notifications, the election, handlers, file writers,
     /// listeners and the reloader.
-    pub(crate) fn start(
+    pub fn start(
         mut context: Context,
         files: Files,
         listeners: Listeners,
@@ -69,7 +69,25 @@ impl Services {
 
         let mut queues = Tasks::default();
         let socket = listeners.control_path();
-        let handlers = Handlers::spawn(&context, socket, dispatcher, &mut tasks, &mut queues);
+        let Context {
+            options, handle, ..
+        } = &context;
+        let is_unauthenticated = !context.has_secret && options.plaintext.is_none();
+        let (handlers, inbox) = Handlers::spawn(
+            handle,
+            &options.handler,
+            is_unauthenticated,
+            socket,
+            &mut tasks,
+            &mut queues,
+        );
+        // The dispatcher returns when the node stops, which drops the inbox.
+        tasks.spawn(async move {
+            let on_event = |from, time, event| inbox.on_event(from, time, &event);
+            dispatcher
+                .run(|query| inbox.on_query(query), on_event)
+                .await;
+        });
 
         let extension = Extension {
             handlers: handlers.clone(),

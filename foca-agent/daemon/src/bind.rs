@@ -3,20 +3,22 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use foca_agent_api::address;
+use foca_agent_api::address::{invalid, unusable};
+use foca_agent_api::member_names::members;
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::error::AddressError;
 use foca_runtime_tokio::{NodeConfig, Seed, TokioSockets, Transports};
 use tracing::{info, warn};
 
-use crate::cli::run_args::AgentOptions;
-use crate::daemon::node::bind_to;
-use crate::util::address::{self, invalid, unusable};
-use crate::util::member_names::members;
-use crate::{Failure, srv};
+use crate::node::bind_to;
+use crate::options::run_args::AgentOptions;
+use crate::srv;
 
 const ANNOUNCE: &str = "-a/--announce";
 
 /// The bind address, advertised address and seeds that the options specify.
-pub(crate) struct Addresses {
+pub struct Addresses {
     inner: foca_runtime_tokio::Addresses,
     /// The address to bind, or the socket's local address once it is bound.
     local: SocketAddr,
@@ -25,7 +27,8 @@ pub(crate) struct Addresses {
 }
 
 impl Addresses {
-    pub(crate) fn parse(options: &AgentOptions) -> Result<Self, Failure> {
+    /// Parses the addresses of the options, without binding or resolving them.
+    pub fn parse(options: &AgentOptions) -> Result<Self, Failure> {
         let mut inner = foca_runtime_tokio::Addresses::new()
             .bind(&options.bind_addr)
             .map_err(|error| invalid("BIND_ADDR", error))?;
@@ -69,7 +72,8 @@ impl Addresses {
         })
     }
 
-    pub(crate) const fn bind_addr(&self) -> SocketAddr {
+    /// Returns the address to bind, or the local address once the socket is bound.
+    pub const fn bind_addr(&self) -> SocketAddr {
         self.local
     }
 
@@ -101,7 +105,7 @@ impl Addresses {
 
     /// Binds and returns the node's sockets. Also validates the advertised address and the seeds
     /// against the bound address.
-    pub(crate) fn bind(&mut self, transports: Transports) -> Result<TokioSockets, Failure> {
+    pub fn bind(&mut self, transports: Transports) -> Result<TokioSockets, Failure> {
         let (socket, bound) = bind_to(self.local, transports)?;
         self.local = bound;
         self.inner.check(bound).map_err(unusable)?;
@@ -110,22 +114,19 @@ impl Addresses {
 
     /// Returns the address to advertise to peers. If that address has to be detected from the
     /// routing table, waits until there is a route to a seed or to one of the `saved_peers`.
-    pub(crate) async fn advertised(
-        &mut self,
-        saved_peers: &[SocketAddr],
-    ) -> Result<SocketAddr, Failure> {
+    pub async fn advertised(&mut self, saved_peers: &[SocketAddr]) -> Result<SocketAddr, Failure> {
         self.inner = self.inner.clone().route_hints(saved_peers.iter().copied());
         self.inner.advertised(self.local).await.map_err(unusable)
     }
 
     /// Returns the configuration of a node that advertises `addr` and joins through the seeds.
-    pub(crate) fn node_config(&self, addr: SocketAddr) -> NodeConfig {
+    pub fn node_config(&self, addr: SocketAddr) -> NodeConfig {
         self.inner.clone().node_config(addr)
     }
 }
 
 /// Logs the listen address, the seeds and the number of peers saved in the state file.
-pub(crate) fn log_startup(
+pub fn log_startup(
     options: &AgentOptions,
     addresses: &Addresses,
     addr: SocketAddr,

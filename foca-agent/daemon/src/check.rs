@@ -3,24 +3,23 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use foca_agent_api::address::is_assigned;
+use foca_agent_api::status::ActiveTuning;
+use foca_agent_os::error::Failure;
+use foca_agent_os::stdout::put;
 use foca_runtime_tokio::io::Instant;
 use foca_runtime_tokio::protocol::Node;
 use tracing::warn;
 
-use crate::cli::run_args::AgentOptions;
+use crate::bind::Addresses;
 use crate::control::Control;
-use crate::daemon::bind::Addresses;
-use crate::daemon::http;
-use crate::daemon::node::start_failure;
-use crate::daemon::startup::{DEFAULT_NAME_VAR, Startup};
 use crate::keyring::encryption_policy::EncryptionPolicy;
-use crate::peer_api::status::ActiveTuning;
+use crate::node::start_failure;
+use crate::options::run_args::AgentOptions;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
-use crate::tags;
-use crate::util::address::is_assigned;
-use crate::util::stdout::put;
-use crate::{Failure, election, srv};
+use crate::startup::{DEFAULT_NAME_VAR, Startup};
+use crate::{election, http, srv, tags};
 
 /// Placeholder for the advertised address, used if the real one cannot be detected yet. It is
 /// reserved for documentation; a loopback address would cause a warning about the seeds.
@@ -28,7 +27,7 @@ const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 
 
 /// Validates the options and the files that they name, and prints the effective settings, omitting
 /// the secret.
-pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
+pub async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(options).map_err(locate)?;
     srv::require_config(&options.announce).map_err(locate)?;

@@ -5,14 +5,13 @@
 
 use std::future::pending;
 
+use foca_agent_api::member_names::{name, with_name};
+use foca_agent_os::logging::LogFormat;
 use foca_http::EventSink;
 use foca_runtime_tokio::io::Instant as NodeInstant;
 use foca_runtime_tokio::{Event, LogThrottle, MemberView, NodeId, Update};
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info, warn};
-
-use crate::cli::run_args::LogFormat;
-use crate::util::member_names::{name, with_name};
 
 /// Maximum number of events logged per minute. The rest are counted in a summary line.
 const LINES_MAX: u32 = 1_000;
@@ -21,7 +20,7 @@ const LINES_MAX: u32 = 1_000;
 ///
 /// It is rate limited because any host that can reach the node can invent members that join and
 /// fail as fast as datagrams arrive.
-pub(crate) struct EventLog {
+pub struct EventLog {
     format: LogFormat,
     throttle: LogThrottle,
     /// The instant from which time is measured for the log's rate limit.
@@ -30,7 +29,8 @@ pub(crate) struct EventLog {
 }
 
 impl EventLog {
-    pub(crate) fn new(format: LogFormat) -> Self {
+    /// Creates a log whose lines suit `format`.
+    pub fn new(format: LogFormat) -> Self {
         Self {
             format,
             throttle: LogThrottle::new(LINES_MAX),
@@ -123,11 +123,13 @@ impl EventLog {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::collections::BTreeMap;
+
     use foca_runtime_support::log::Log;
     use foca_runtime_tokio::View;
     use foca_runtime_tokio::limits::LOG_INTERVAL;
-    use std::collections::BTreeMap;
+
+    use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn flood_of_changes_is_rate_limited() {

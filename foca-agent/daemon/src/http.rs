@@ -4,18 +4,18 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::mpsc;
 
+use foca_agent_api::address;
+use foca_agent_os::error::Failure;
+use foca_agent_os::tasks::Tasks;
+use foca_agent_os::thread::spawn_thread;
 use foca_http::{Limits, StatusService, serve};
 use foca_runtime_tokio::Transports;
 use tokio::runtime::{Builder, Runtime};
 use tracing::info;
 
-use crate::Failure;
-use crate::cli::run_args::{AgentOptions, HttpAccess};
-use crate::util::address;
-use crate::util::join_delay::JoinDelay;
-use crate::util::ready::Ready;
-use crate::util::tasks::Tasks;
-use crate::util::thread::spawn_thread;
+use crate::join_delay::JoinDelay;
+use crate::options::run_args::{AgentOptions, HttpAccess};
+use crate::ready::Ready;
 
 /// The port to use if the `--http` address does not specify one.
 const DEFAULT_PORT: u16 = 7947;
@@ -96,7 +96,7 @@ fn register(listener: TcpListener) -> io::Result<(Runtime, tokio::net::TcpListen
 ///
 /// `:PORT` means the wildcard address in the IP family of `gossip`, the node's own address, so that
 /// one configuration works on both IPv4 and IPv6 hosts.
-pub(crate) fn parse_addr(text: &str, gossip: SocketAddr) -> Result<SocketAddr, Failure> {
+pub fn parse_addr(text: &str, gossip: SocketAddr) -> Result<SocketAddr, Failure> {
     let bracketed = text
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'));

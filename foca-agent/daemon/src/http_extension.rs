@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use foca_agent_api::election::ElectionStatus;
+use foca_agent_api::status::ActiveTuning;
+use foca_agent_handlers::running::Handlers;
+use foca_agent_os::faults;
+use foca_agent_os::faults::Fault;
 use foca_http::StatusService;
 use serde::Serialize;
 
-use crate::election::{Election, ElectionStatus};
-use crate::faults::{self, Fault};
-use crate::handlers::Handlers;
-use crate::peer_api::status::ActiveTuning;
+use crate::election::Election;
 
 /// The parts of the agent that report on themselves.
 #[derive(Clone)]
@@ -32,7 +34,7 @@ pub(crate) enum Audience {
 #[derive(Serialize)]
 struct Info {
     #[cfg(unix)]
-    handlers: Vec<crate::handlers::HandlerInfo>,
+    handlers: Vec<foca_agent_handlers::running::HandlerInfo>,
     tuning: ActiveTuning,
     #[serde(skip_serializing_if = "Option::is_none")]
     election: Option<ElectionStatus>,

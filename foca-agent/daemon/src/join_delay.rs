@@ -11,7 +11,7 @@ use http::{Request, Response};
 use tokio::time::{Instant, timeout_at};
 use tower_service::Service;
 
-use crate::util::ready::Ready;
+use crate::ready::Ready;
 
 /// How long after startup requests can be delayed. Clients allow the agent at least 3 s.
 const DELAY_MAX: Duration = Duration::from_secs(2);

@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
+use foca_agent_api::responses::LeaveReport;
+use foca_agent_os::error::Failure;
+use foca_agent_os::signals::{Caught, Signals};
 use foca_runtime_tokio::error::LeaveError;
 use foca_runtime_tokio::{Event, Handle, Status, Updates};
 use tracing::{info, warn};
 
-use crate::Failure;
-use crate::context::lifecycle_requests::LeaveReport;
-use crate::daemon::background_tasks::Services;
-use crate::daemon::event_log::EventLog;
-use crate::daemon::node::Member;
-use crate::signals::{Caught, Signals};
+use crate::background_tasks::Services;
+use crate::event_log::EventLog;
+use crate::node::Member;
 
 /// Timeout of a graceful leave, including the time to send pending events and tag changes.
-pub(crate) const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
+pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
 
 const DEFUNCT: &str = "permanently declared down: another node uses or spoofs this address";
 
@@ -46,7 +46,7 @@ impl StopSignals {
 /// background task panics. Then shuts the agent down.
 ///
 /// A signal or a leave request starts a graceful leave. Only a second signal interrupts it.
-pub(crate) async fn run_until_signal(
+pub async fn run_until_signal(
     node: Member,
     mut services: Services,
     signals: Signals,
@@ -172,13 +172,15 @@ async fn leave(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::cli::run_args::LogFormat;
-    use crate::daemon::node::{bind_to, started};
-    use crate::daemon::systemd::Notifier;
-    use crate::util::tasks::Tasks;
+    use foca_agent_os::logging::LogFormat;
+    use foca_agent_os::tasks::Tasks;
+    use foca_agent_support::started;
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Transports};
     use tokio::time::{sleep, timeout};
+
+    use super::*;
+    use crate::node::bind_to;
+    use crate::systemd::Notifier;
 
     const TIMEOUT: Duration = Duration::from_secs(120);
 

@@ -3,19 +3,19 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use foca_agent_os::error::Failure;
+use foca_agent_os::hung_files::watch_blocking;
+use foca_agent_os::tasks::Tasks;
 use foca_http::StatusService;
 
-use crate::Failure;
-use crate::cli::run_args::AgentOptions;
 use crate::context::Context;
 use crate::control::Control;
-use crate::daemon::http::HttpServer;
-use crate::util::hung_files::watch_blocking;
-use crate::util::ready::Ready;
-use crate::util::tasks::Tasks;
+use crate::http::HttpServer;
+use crate::options::run_args::AgentOptions;
+use crate::ready::Ready;
 
 /// The configured listeners, bound but not yet serving.
-pub(crate) struct Listeners {
+pub struct Listeners {
     http: Option<HttpServer>,
     control: Option<Control>,
 }
@@ -26,7 +26,7 @@ impl Listeners {
     ///
     /// `bound` is the node's gossip address, from which the default control socket's name is
     /// derived.
-    pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
+    pub fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
         Ok(Self {
             http: HttpServer::bind(options, bound)?,
             control: watch_blocking(&[options.control.as_ref()], || {

@@ -1,17 +1,15 @@
 //! The agent's own counters in `/metrics`. A new one is a static here, listed in [`render`].
 //!
-//! Counters with a label per handler are in `handlers::metrics`. The metrics of the HTTP server
+//! Counters with a label per handler are in `foca-agent-handlers`. The metrics of the HTTP server
 //! come from `foca-http`, and those of the node from `foca-runtime`.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
+use foca_agent_os::counter::Counter;
+use foca_agent_os::faults;
+use foca_agent_os::logging::LOG_LINES_DROPPED;
 use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
-
-use crate::faults;
 
 pub(crate) static FILE_WRITES_DELAYED: Counter = Counter::new();
 pub(crate) static JOINS_REFUSED: Counter = Counter::new();
-pub(crate) static LOG_LINES_DROPPED: Counter = Counter::new();
 pub(crate) static SRV_TARGETS_SKIPPED: Counter = Counter::new();
 pub(crate) static STATE_MEMBERS_OMITTED: Counter = Counter::new();
 pub(crate) static STATE_TAGS_OMITTED: Counter = Counter::new();
@@ -65,20 +63,4 @@ pub(crate) fn render() -> String {
         writer.sample(name, &[("kind", &kind)], 1);
     }
     writer.finish()
-}
-
-pub(crate) struct Counter(AtomicU64);
-
-impl Counter {
-    pub(crate) const fn new() -> Self {
-        Self(AtomicU64::new(0))
-    }
-
-    pub(crate) fn add(&self, count: u64) {
-        self.0.fetch_add(count, Ordering::Relaxed);
-    }
-
-    pub(crate) fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
 }

@@ -3,21 +3,22 @@
 use std::io;
 use std::net::SocketAddr;
 
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::error::{MetaError, StartError};
 use foca_runtime_tokio::io::BoundSockets;
 use foca_runtime_tokio::{Handle, NodeConfig, TokioSockets, Transports, register, spawn};
 use tokio::task::JoinHandle;
 
-use crate::Failure;
-
 /// A node that runs until it is stopped or killed.
-pub(crate) struct Member {
-    pub(crate) handle: Handle,
+pub struct Member {
+    /// The handle of the node.
+    pub handle: Handle,
     driver: JoinHandle<io::Result<()>>,
 }
 
 impl Member {
-    pub(crate) fn start(config: NodeConfig, socket: TokioSockets) -> Result<Self, Failure> {
+    /// Starts a node on `socket`, and spawns its driver.
+    pub fn start(config: NodeConfig, socket: TokioSockets) -> Result<Self, Failure> {
         let (handle, driver) = spawn(socket, config).map_err(start_failure)?;
         Ok(Self { handle, driver })
     }
@@ -29,13 +30,6 @@ impl Member {
             Ok(Err(error)) => Err(Failure::Running(format!("the socket failed: {error}"))),
             Err(error) => Err(Failure::Running(format!("the node failed: {error}"))),
         }
-    }
-
-    /// Aborts the node without a graceful leave, as if its process had crashed.
-    pub(crate) async fn kill(self) {
-        self.driver.abort();
-        // Wait for the task, so that the socket is closed.
-        let _ = self.driver.await;
     }
 }
 
@@ -50,26 +44,6 @@ pub(crate) fn start_failure(error: impl Into<io::Error>) -> Failure {
         ),
         _ => Failure::Running(error.to_string()),
     }
-}
-
-/// Starts a test node without peers.
-#[cfg(test)]
-pub(crate) fn alone() -> Handle {
-    started(|config| config)
-}
-
-/// Starts a test node on loopback, with `configure` applied to its configuration.
-#[cfg(test)]
-pub(crate) fn started(configure: impl FnOnce(NodeConfig) -> NodeConfig) -> Handle {
-    use foca_runtime_tokio::{NodeId, PostcardCodec};
-
-    let (socket, addr) = bind_to(([127, 0, 0, 1], 0).into(), Transports::Udp).expect("a free port");
-    let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
-        .config(foca_runtime_tokio::Config::local())
-        .may_start_alone(true);
-    Member::start(configure(config), socket)
-        .expect("valid")
-        .handle
 }
 
 /// Binds the sockets of `transports`, and returns them with their local address.

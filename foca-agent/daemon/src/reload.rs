@@ -2,30 +2,29 @@
 
 use std::sync::Mutex;
 
+use foca_agent_api::responses::ReloadReport;
+use foca_agent_api::secret_source::Source;
+use foca_agent_api::tag::NAME;
+use foca_agent_os::error::Failure;
+use foca_agent_os::faults::{RaisedFault, raise};
+use foca_agent_os::hung_files::watch_blocking;
+use foca_agent_os::mutex::lock;
+use foca_agent_os::signals::Hangups;
 use foca_runtime_tokio::Secret;
 use tokio::{join, select};
 use tracing::{error, info, warn};
 
-use crate::Failure;
-use crate::cli::args::{Action, Arguments};
-use crate::cli::config_file::clap_error_line;
-use crate::cli::run_args::AgentOptions;
+use crate::bind::Addresses;
 use crate::context::Context;
-use crate::context::lifecycle_requests::ReloadReport;
-use crate::daemon::bind::Addresses;
-use crate::daemon::http;
-use crate::daemon::systemd::Notifier;
-use crate::election;
-use crate::faults::{RaisedFault, raise};
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::keyring::rotation::Rotation;
-use crate::keyring::source::Source;
+use crate::options::config_file::clap_error_line;
+use crate::options::run_args::AgentOptions;
 use crate::persist::files::check_distinct_paths;
-use crate::signals::Hangups;
-use crate::tags::{self, NAME, Tags, describe};
-use crate::util::hung_files::watch_blocking;
-use crate::util::mutex::lock;
-use crate::util::thread::unblock;
+use crate::systemd::Notifier;
+use crate::tags::{Tags, describe};
+use crate::unblock::unblock;
+use crate::{election, http, tags};
 
 /// The options whose changes take effect on a reload. Changing any other option requires a restart.
 const RELOADABLE: [&str; 3] = ["secret-file", "tag", "tags"];
@@ -210,11 +209,8 @@ impl ReloadLog {
 
 /// Parses the command line and the config file again. May block.
 fn read_options() -> Result<Box<AgentOptions>, String> {
-    let arguments = Arguments::parse_with_config(std::env::args_os().collect());
-    let arguments = arguments.map_err(|error| clap_error_line(&error))?;
-    let Action::Run(options) = arguments.action else {
-        return Err("the agent was not started with `run`".to_owned());
-    };
+    let options = AgentOptions::parse(std::env::args_os().collect());
+    let options = options.map_err(|error| clap_error_line(&error))?;
     validate(&options).map_err(|failure| options.locate(failure).to_string())?;
     Ok(options)
 }

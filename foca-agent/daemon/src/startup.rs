@@ -3,19 +3,20 @@
 use std::time::Duration;
 use std::{env, fs};
 
+use foca_agent_api::member_names::parse_name;
+use foca_agent_api::tag::NAME;
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::NodeConfig;
 use foca_runtime_tokio::metadata::MetaSettings;
 use tracing::warn;
 
-use crate::Failure;
-use crate::cli::run_args::{AgentOptions, RETENTION_DEFAULT};
+use crate::near_miss::has_variable;
+use crate::options::run_args::{AgentOptions, RETENTION_DEFAULT};
 use crate::persist::files::check_distinct_paths;
 use crate::persist::local_tags::Layers;
 use crate::persist::snapshot::{Owner, State};
 use crate::persist::snapshot_load::{self as state_file, OnDamage};
-use crate::tags::{NAME, Tags};
-use crate::util::member_names::parse_name;
-use crate::util::near_miss::has_variable;
+use crate::tags::Tags;
 
 /// Environment variable that names the agent if neither `--name` nor a `name` tag does.
 pub(crate) const DEFAULT_NAME_VAR: &str = "FOCA_DEFAULT_NAME";
@@ -28,22 +29,20 @@ const UNIT_HOST_VAR: &str = "FOCA_UNIT_HOST";
 const EVENTS_WAIT: Duration = Duration::from_millis(500);
 
 /// The identity, tags and state that an agent starts with.
-pub(crate) struct Startup {
+pub struct Startup {
     /// The cluster name and agent name that identify the state file's owner. The agent name is
     /// `None` if it comes from the `name` tag, which a reload can change.
-    pub(crate) owner: Owner,
-    pub(crate) state: State,
-    pub(crate) layers: Layers,
+    pub owner: Owner,
+    /// The contents of the state file.
+    pub state: State,
+    /// The configured tags, and the saved overrides.
+    pub layers: Layers,
 }
 
 impl Startup {
     /// Loads the state file, and applies the tag overrides saved in it on top of the configured
     /// `tags`.
-    pub(crate) fn load(
-        options: &AgentOptions,
-        tags: Tags,
-        on_damage: OnDamage,
-    ) -> Result<Self, Failure> {
+    pub fn load(options: &AgentOptions, tags: Tags, on_damage: OnDamage) -> Result<Self, Failure> {
         for warning in options.warnings() {
             warn!("{warning}");
         }
@@ -63,7 +62,7 @@ impl Startup {
     }
 
     /// Applies the options, except for the addresses and the secret, to `config`.
-    pub(crate) fn configure(&self, options: &AgentOptions, config: NodeConfig) -> NodeConfig {
+    pub fn configure(&self, options: &AgentOptions, config: NodeConfig) -> NodeConfig {
         let mut meta_settings = MetaSettings::default();
         meta_settings.events_wait = EVENTS_WAIT;
         let mut tags = self.layers.merged();

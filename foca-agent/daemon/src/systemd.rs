@@ -8,13 +8,13 @@ use std::io::ErrorKind;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use foca_agent_api::member_names::{few, members, name_or_addr};
+use foca_agent_os::mutex::lock;
 use foca_runtime_tokio::{Handle, NodeId, State, View};
 use tokio::join;
 use tokio::time::{interval, sleep};
 
-use crate::util::member_names::{few, members, name_or_addr};
-use crate::util::mutex::lock;
-use crate::util::ready::Ready;
+use crate::ready::Ready;
 
 /// Minimum interval between `STATUS=` updates.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
@@ -85,11 +85,11 @@ impl Outbox {
 /// A client of the service manager's notification socket. Without such a socket, its methods do
 /// nothing.
 #[derive(Clone)]
-pub(crate) struct Notifier(Option<Arc<Outbox>>);
+pub struct Notifier(Option<Arc<Outbox>>);
 
 impl Notifier {
     /// Creates a client for the socket in `NOTIFY_SOCKET`.
-    pub(crate) fn from_env() -> Self {
+    pub fn from_env() -> Self {
         let address = env::var_os("NOTIFY_SOCKET");
         let socket = address.and_then(|address| socket::Manager::new(&address));
         Self(socket.map(Outbox::new).map(Arc::new))
@@ -104,10 +104,10 @@ impl Notifier {
     /// Makes the agent that `child` starts notify through this process, because systemd accepts
     /// messages only from a unit's main process. The watchdog then covers both processes.
     #[cfg(unix)]
-    pub(crate) fn relay(
+    pub fn relay(
         self,
         child: &mut std::process::Command,
-        tasks: &mut crate::util::tasks::Tasks,
+        tasks: &mut foca_agent_os::tasks::Tasks,
     ) -> std::io::Result<()> {
         let Some(outbox) = self.0 else {
             return Ok(());
@@ -148,7 +148,7 @@ impl Notifier {
 
     /// Takes the place of [`run`](Self::run) while the agent waits for a route to a seed. Like an
     /// isolated agent, it then reports readiness, so that it does not hold up the boot.
-    pub(crate) async fn report_no_route(self) -> Infallible {
+    pub async fn report_no_route(self) -> Infallible {
         sleep(STATUS_INTERVAL).await;
         self.send("STATUS=waiting for a route to a seed, to detect the address to advertise");
         let give_up = async {

@@ -3,60 +3,27 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use foca_agent_api::reserved_names::SECRET_VARIABLE;
+use foca_agent_api::tag::validate;
+use foca_agent_os::error::Failure;
+use foca_agent_os::hung_files::watch;
 use foca_runtime_tokio::limits::VALUE_BYTES_MAX;
 use foca_runtime_tokio::read_text_file;
 use foca_runtime_tokio::text::sanitize;
 
-use crate::Failure;
-use crate::util::hung_files::watch;
-use crate::util::member_names::parse_name;
-use crate::util::near_miss::{has_invisible, has_variable, second_tag};
-use crate::util::reserved_names::SECRET_VARIABLE;
-use crate::util::thread::unblock;
+use crate::near_miss::{has_invisible, has_variable, second_tag};
+use crate::unblock::unblock;
 
 /// The tags that an agent publishes as its metadata. An application can read them by using the same
 /// type for its own metadata.
 pub(crate) type Tags = BTreeMap<String, String>;
 
-/// Key of the tag that holds a member's name.
-pub(crate) const NAME: &str = "name";
-
 /// Size limit of a tags file.
 const TAGS_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
-/// Parses `KEY=VALUE`.
-pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
-    let Some((key, value)) = text.split_once('=') else {
-        return Err(format!("{text:?} is not KEY=VALUE"));
-    };
-    checked(key, value).map_err(|problem| format!("{text:?} {problem}"))
-}
-
-/// Trims and validates a tag's key and value, and returns them. An error is a phrase such as "has
-/// no key", to which the caller adds the subject.
-pub(crate) fn checked(key: &str, value: &str) -> Result<(String, String), String> {
-    validate(key.trim(), value.trim())
-}
-
-fn validate(key: &str, value: &str) -> Result<(String, String), String> {
-    if key.is_empty() {
-        return Err("has no key".to_owned());
-    }
-    let is_bad = |char: char| char.is_control() && char != '\t';
-    if key.contains(is_bad) || value.contains(is_bad) {
-        return Err("has a control character".to_owned());
-    }
-    let value = if key == NAME && !value.is_empty() {
-        parse_name(value).map_err(|problem| format!("sets the member's name: {problem}"))?
-    } else {
-        value.to_owned()
-    };
-    Ok((key.to_owned(), value))
-}
-
 /// Returns the tags from the tags file merged with the `given` tags, which take precedence. May
 /// never complete, because the file can be a pipe, and warns if it takes long.
-pub(crate) async fn read(
+pub async fn read(
     given: &[(String, String)],
     file: Option<&Path>,
     warn: impl FnMut(String),
@@ -76,7 +43,7 @@ pub(crate) async fn read(
 }
 
 /// Formats tags as one sanitized line.
-pub(crate) fn describe(tags: &Tags) -> String {
+pub fn describe(tags: &Tags) -> String {
     let tags: Vec<String> = tags
         .iter()
         .map(|(key, value)| format!("{key}={value}"))
@@ -297,8 +264,10 @@ fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> 
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_api::tag::{checked, parse_tag};
+    use foca_agent_support::test_input::Generator;
+
     use super::*;
-    use crate::util::test_input::Generator;
 
     fn parse(text: &str) -> Result<Tags, String> {
         parse_file(text, drop)

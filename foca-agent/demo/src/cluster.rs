@@ -1,17 +1,21 @@
 //! The in-process cluster of the demo.
 
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use foca_runtime_tokio::{Config, Event, Handle, NodeConfig, NodeId, PostcardCodec, State};
+use foca_agent_os::error::Failure;
+use foca_agent_os::tasks::spawn;
+use foca_runtime_tokio::io::BoundSockets;
+use foca_runtime_tokio::{
+    Config, Event, Handle, NodeConfig, NodeId, PostcardCodec, State, Transports, register,
+};
 use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::Failure;
-use crate::commands::demo::row::{PeerState, ProcessState, Row};
-use crate::daemon::node::{Member, bind_to};
-use crate::tags::Tags;
-use crate::util::tasks::spawn;
+use crate::row::{PeerState, ProcessState, Row};
 
 /// Capacity of the event queue that all demo members share. While it is full, their events wait.
 const OBSERVATIONS_MAX: usize = 1_024;
@@ -38,7 +42,7 @@ struct Slot {
     /// The member's handle. It is kept after the member has stopped, so that its final view can be
     /// read.
     handle: Handle,
-    member: Option<Member>,
+    driver: Option<JoinHandle<io::Result<()>>>,
 }
 
 /// Datagram counters of one member since it started.
@@ -76,17 +80,20 @@ impl Cluster {
     }
 
     fn start_member(&self, index: usize, addr: SocketAddr) -> Result<Slot, Failure> {
-        let (socket, addr) = bind_to(addr, foca_runtime_tokio::Transports::Udp)?;
+        let socket = BoundSockets::bind_raw(addr, Transports::Udp)
+            .and_then(register)
+            .map_err(|error| Failure::Bind { addr, error })?;
+        let addr = socket.local_addr();
         let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
             .config(Config::local())
             .cluster(&self.name)
-            .meta(&Tags::from([(
+            .meta(&BTreeMap::from([(
                 "zone".to_owned(),
                 zone_for(index).to_owned(),
             )]))
             .seeds(self.slots.first().map(|first| first.addr));
-        let member = Member::start(config, socket)?;
-        let handle = member.handle.clone();
+        let (handle, driver) = foca_runtime_tokio::spawn(socket, config)
+            .map_err(|error| Failure::Running(error.to_string()))?;
         spawn(forward_events(
             index,
             handle.clone(),
@@ -96,7 +103,7 @@ impl Cluster {
             addr,
             process: ProcessState::Running,
             handle,
-            member: Some(member),
+            driver: Some(driver),
         })
     }
 
@@ -104,8 +111,10 @@ impl Cluster {
     pub(crate) async fn kill(&mut self, index: usize) {
         let slot = &mut self.slots[index];
         slot.process = ProcessState::Killed;
-        if let Some(member) = slot.member.take() {
-            member.kill().await;
+        if let Some(driver) = slot.driver.take() {
+            driver.abort();
+            // Wait for the task, so that the socket is closed.
+            let _ = driver.await;
         }
     }
 

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
+use foca_agent_os::error::Failure;
+use foca_agent_os::signals::Signals;
+use foca_agent_os::stdout::put;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use crate::Failure;
-use crate::commands::demo::cluster::{Cluster, Observation, Traffic};
-use crate::commands::demo::layout::{heading, render, table};
-use crate::commands::demo::row::Row;
-use crate::commands::demo::style::Colours;
-use crate::commands::demo::terminal::Frame;
-use crate::commands::demo::timeline::Timeline;
-use crate::signals::Signals;
-use crate::util::stdout::put;
+use crate::cluster::{Cluster, Observation, Traffic};
+use crate::layout::{heading, render, table};
+use crate::row::Row;
+use crate::style::Colours;
+use crate::terminal::Frame;
+use crate::timeline::Timeline;
 
 /// Time between two frames.
 const FRAME_INTERVAL: Duration = Duration::from_millis(100);

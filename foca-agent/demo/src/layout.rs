@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::commands::demo::row::{PeerState, ProcessState, Row};
-use crate::commands::demo::style::{Line, Style};
-use crate::commands::demo::timeline::{Step, Timeline, format_duration};
+use crate::row::{PeerState, ProcessState, Row};
+use crate::style::{Line, Style};
+use crate::timeline::{Step, Timeline, format_duration};
 
 /// Width in columns of the widest frame, that of a demo with fifty members. A narrower terminal
 /// truncates its lines.
@@ -206,7 +206,7 @@ fn legend() -> Line {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::demo::style::Colours;
+    use crate::style::Colours;
 
     fn rows(members: usize) -> Vec<Row> {
         let row = |index: usize| Row {

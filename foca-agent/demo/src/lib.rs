@@ -1,8 +1,15 @@
 //! `foca-agent demo`: a cluster on loopback UDP sockets, in one process.
+//!
+//! Start with [`demo`], which plays the scenario and draws it.
+//!
+//! Only `foca-agent` uses this crate, so any release can change its interface.
+
+#![forbid(unsafe_code)]
 
 mod cluster;
 mod event_loop;
 mod layout;
+pub mod options;
 mod row;
 mod scenario;
 mod style;
@@ -10,4 +17,4 @@ mod summary;
 mod terminal;
 mod timeline;
 
-pub(crate) use scenario::demo;
+pub use scenario::demo;

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
+use foca_agent_os::error::Failure;
+use foca_agent_os::signals::Signals;
+use foca_agent_os::stdout::put;
 use tokio::time::Instant;
 
-use crate::Failure;
-use crate::cli::args::DemoOptions;
-use crate::commands::demo::event_loop::EventLoop;
-use crate::commands::demo::layout::{action, outcome};
-use crate::commands::demo::row::PeerState;
-use crate::commands::demo::summary::summary;
-use crate::commands::demo::terminal::Frame;
-use crate::commands::demo::timeline::{LINES_PER_KIND_MAX, Step};
-use crate::signals::Signals;
-use crate::util::stdout::put;
+use crate::event_loop::EventLoop;
+use crate::layout::{action, outcome};
+use crate::options::DemoOptions;
+use crate::row::PeerState;
+use crate::summary::summary;
+use crate::terminal::Frame;
+use crate::timeline::{LINES_PER_KIND_MAX, Step};
 
 /// Timeout for all members to join. Without packet loss, joining takes less than a second.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
@@ -36,7 +36,7 @@ const STEP_PAUSE: Duration = Duration::from_secs(3);
 /// # Errors
 ///
 /// Fails if a signal interrupts the demo or a step times out.
-pub(crate) async fn demo(options: &DemoOptions) -> Result<(), Failure> {
+pub async fn demo(options: &DemoOptions) -> Result<(), Failure> {
     let signals = Signals::catch().map_err(Failure::catching_signals)?;
     let members = usize::from(options.members);
     let mut demo = EventLoop::new(members, Frame::new(options), signals);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::commands::demo::timeline::{Timeline, format_duration};
+use crate::timeline::{Timeline, format_duration};
 
 /// Renders the summary. `sent_per_s` is the datagram rate of one member while the cluster was idle.
 pub(crate) fn summary(timeline: &Timeline, sent_per_s: f64) -> Vec<String> {

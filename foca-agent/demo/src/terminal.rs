@@ -4,13 +4,13 @@ use std::env;
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _};
 
+use foca_agent_os::error::Failure;
+use foca_agent_os::logging::{enable_escape_codes, wants_colour};
+use foca_agent_os::stdout::put;
 use terminal_size::{Height, Width, terminal_size};
 
-use crate::Failure;
-use crate::cli::args::DemoOptions;
-use crate::commands::demo::style::{Colours, Line};
-use crate::logging::{enable_escape_codes, wants_colour};
-use crate::util::stdout::put;
+use crate::options::DemoOptions;
+use crate::style::{Colours, Line};
 
 /// Terminal size to assume if the terminal does not report its size.
 const COLUMNS_DEFAULT: u16 = 80;

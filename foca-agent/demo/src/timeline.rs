@@ -6,7 +6,7 @@ use std::time::Duration;
 use foca_runtime_tokio::Event;
 use tokio::time::Instant;
 
-use crate::commands::demo::cluster::{Cluster, Observation};
+use crate::cluster::{Cluster, Observation};
 
 /// Maximum number of event lines kept.
 const LINES_MAX: usize = 64;

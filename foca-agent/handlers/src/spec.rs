@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
+use foca_agent_api::reserved_names::RESERVED_PREFIX;
+use foca_agent_os::time::parse_time;
 use foca_http::Filter;
 use foca_http::filter_check::{Finding, check_handler_filters, find_conflict};
 use foca_runtime_tokio::limits::QUERY_NAME_BYTES_MAX;
 use foca_runtime_tokio::{MemberView, View};
 use serde::Deserialize;
 use tracing::warn;
-
-use crate::util::reserved_names::RESERVED_PREFIX;
-use crate::util::time::parse_time;
 
 /// The event pattern that matches all events, as in serf.
 const ALL: &str = "*";
@@ -40,7 +39,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A shell command and the events that trigger it.
 #[derive(Clone, Debug)]
-pub(crate) struct Handler {
+pub struct Handler {
     pub(crate) on: Vec<String>,
     /// Tag filters, all of which must match the member that an event concerns or comes from.
     pub(crate) filters: Vec<Filter>,
@@ -84,7 +83,7 @@ impl OneOrMany {
 }
 
 /// Parses serf's `[EVENTS=]COMMAND` syntax, or a handler table encoded as JSON.
-pub(crate) fn parse_handler(text: &str) -> Result<Handler, String> {
+pub fn parse_handler(text: &str) -> Result<Handler, String> {
     if text.starts_with('{') {
         let table: Table = serde_json::from_str(text).map_err(|error| error.to_string())?;
         return Handler::from_table(table);
@@ -135,7 +134,7 @@ impl Handler {
     }
 
     /// Returns a warning if no member can ever match the handler's filters.
-    pub(crate) fn conflict_warning(&self) -> Option<String> {
+    pub fn conflict_warning(&self) -> Option<String> {
         let conflict = find_conflict(&self.filters)?;
         Some(format!("handler {self} never runs: {conflict}"))
     }
@@ -180,7 +179,7 @@ impl Handler {
 
     /// Replaces a subscription to all events (`*`) with one to member events only, and logs a
     /// warning. This is for agents that do not authenticate their peers.
-    pub(crate) fn restrict_to_member_events(mut self) -> Self {
+    pub fn restrict_to_member_events(mut self) -> Self {
         if self.has_pattern(ALL) {
             warn!(
                 "handler {self} runs only for member events: user events and queries \
@@ -193,7 +192,7 @@ impl Handler {
 
     /// Returns whether the handler explicitly subscribes to user events or queries, which any peer
     /// can send.
-    pub(crate) fn is_triggered_by_peers(&self) -> bool {
+    pub fn is_triggered_by_peers(&self) -> bool {
         let is_remote = |event: &String| event.starts_with(USER) || event.starts_with(QUERY);
         self.on.iter().any(is_remote)
     }
@@ -203,13 +202,13 @@ impl Handler {
 ///
 /// `/`, whitespace and shell syntax are rejected, because the names come from peers, and handler
 /// scripts build paths and commands from them.
-pub(crate) fn is_valid_name(name: &str) -> bool {
+pub fn is_valid_name(name: &str) -> bool {
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-:".contains(char);
     (1..=QUERY_NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
 }
 
 /// Returns whether `name` is a valid event or query name that is not reserved for the agent.
-pub(crate) fn is_user_name(name: &str) -> bool {
+pub fn is_user_name(name: &str) -> bool {
     is_valid_name(name) && !name.starts_with(RESERVED_PREFIX)
 }
 

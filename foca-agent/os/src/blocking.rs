@@ -8,7 +8,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A writer that waits while its stream is full. Any process that shares the stream, such as a
 /// handler, can make it non-blocking.
-pub(crate) struct Blocking<W>(pub(crate) W);
+pub struct Blocking<W>(pub W);
 
 impl<W: Write> Write for Blocking<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

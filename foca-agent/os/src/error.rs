@@ -1,19 +1,18 @@
 //! Fatal errors and their exit codes.
 
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
+use std::{fmt, io};
 
-use crate::Signal;
+use crate::signals::Signal;
 
 /// The exit code if a socket cannot be bound.
-pub(crate) const BIND_FAILED: u8 = 4;
+pub const BIND_FAILED: u8 = 4;
 
 /// An error that makes the agent exit. Displays as a single line.
 ///
 /// No variant has exit code 2, which is reserved for usage errors.
 #[derive(Debug)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// A runtime error that no other variant covers.
     Running(String),
     /// An address on the command line is invalid.
@@ -58,7 +57,8 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    pub(crate) fn bad_address(argument: &'static str, text: &str, problem: impl ToString) -> Self {
+    /// Returns the error for an `argument` whose `text` is no valid address.
+    pub fn bad_address(argument: &'static str, text: &str, problem: impl ToString) -> Self {
         Self::BadAddress {
             argument,
             text: text.to_owned(),
@@ -66,19 +66,21 @@ impl Failure {
         }
     }
 
-    pub(crate) fn bad_seed(seed: &str, problem: impl fmt::Display) -> Self {
+    /// Returns the error for a seed that the agent cannot use.
+    pub fn bad_seed(seed: &str, problem: impl fmt::Display) -> Self {
         // Escaped, so that the error stays on one line.
         let seed = seed.escape_debug();
         Self::Seed(format!("cannot announce to {seed}: {problem}"))
     }
 
-    pub(crate) fn catching_signals(error: io::Error) -> Self {
+    /// Returns the error for signal handlers that cannot be installed.
+    pub fn catching_signals(error: io::Error) -> Self {
         Self::Running(format!("cannot catch signals: {error}"))
     }
 
     /// Returns the process exit code for this error.
     #[must_use]
-    pub(crate) const fn exit_code(&self) -> u8 {
+    pub const fn exit_code(&self) -> u8 {
         match self {
             Self::Unread => 0,
             Self::Running(_) => 1,

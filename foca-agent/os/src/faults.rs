@@ -6,21 +6,23 @@ use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
 
-use crate::util::mutex::lock;
+use crate::mutex::lock;
 
 /// One entry for each [`RaisedFault`], oldest first.
 static FAULTS: Mutex<Vec<Fault>> = Mutex::new(Vec::new());
 
+/// A problem that lasts until an operator resolves it.
 #[derive(Clone, Deserialize, PartialEq, Serialize)]
-pub(crate) struct Fault {
+pub struct Fault {
     /// The label of the metric.
     pub(crate) kind: String,
-    pub(crate) message: String,
+    /// A description for operators.
+    pub message: String,
 }
 
 /// A fault that is reported until this value is dropped.
 #[must_use]
-pub(crate) struct RaisedFault(Fault);
+pub struct RaisedFault(Fault);
 
 impl Drop for RaisedFault {
     fn drop(&mut self) {
@@ -31,18 +33,21 @@ impl Drop for RaisedFault {
     }
 }
 
-pub(crate) fn raise(kind: &str, message: String) -> RaisedFault {
+/// Reports a fault until the result is dropped.
+pub fn raise(kind: &str, message: String) -> RaisedFault {
     let kind = kind.to_owned();
     let fault = Fault { kind, message };
     lock(&FAULTS).push(fault.clone());
     RaisedFault(fault)
 }
 
-pub(crate) fn current() -> Vec<Fault> {
+/// Returns the current faults, oldest first.
+pub fn current() -> Vec<Fault> {
     lock(&FAULTS).clone()
 }
 
-pub(crate) fn kinds() -> BTreeSet<String> {
+/// Returns the kinds of the current faults.
+pub fn kinds() -> BTreeSet<String> {
     current().into_iter().map(|fault| fault.kind).collect()
 }
 

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 /// Creates a new file. On Unix, only its owner can read it.
-pub(crate) fn create_private(path: &Path) -> io::Result<File> {
+pub fn create_private(path: &Path) -> io::Result<File> {
     let mut options = File::options();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
@@ -14,7 +14,7 @@ pub(crate) fn create_private(path: &Path) -> io::Result<File> {
 
 /// Closes a written file. A network file system may report a full disk only now, and dropping the
 /// file would ignore that.
-pub(crate) fn close(file: File) -> io::Result<()> {
+pub fn close(file: File) -> io::Result<()> {
     #[cfg(unix)]
     nix::unistd::close(file)?;
     #[cfg(not(unix))]
@@ -23,7 +23,7 @@ pub(crate) fn close(file: File) -> io::Result<()> {
 }
 
 /// Flushes a written file to disk, and closes it.
-pub(crate) fn sync_and_close(file: File) -> io::Result<()> {
+pub fn sync_and_close(file: File) -> io::Result<()> {
     file.sync_all()?;
     close(file)
 }

@@ -13,7 +13,7 @@ use tracing::{dispatcher, warn};
 const WARNING_DELAY: Duration = Duration::from_secs(5);
 
 /// Runs `work`, which blocks on the files at `paths`, and warns if that takes long.
-pub(crate) fn watch_blocking<T>(paths: &[Option<&PathBuf>], work: impl FnOnce() -> T) -> T {
+pub fn watch_blocking<T>(paths: &[Option<&PathBuf>], work: impl FnOnce() -> T) -> T {
     thread::scope(|scope| {
         let (working, ended) = channel::<()>();
         let watch = move || {
@@ -33,7 +33,7 @@ pub(crate) fn watch_blocking<T>(paths: &[Option<&PathBuf>], work: impl FnOnce() 
 }
 
 /// Awaits `work`, which waits for the file at `path`, and warns if that takes long.
-pub(crate) async fn watch<T>(path: Option<&PathBuf>, work: impl Future<Output = T>) -> T {
+pub async fn watch<T>(path: Option<&PathBuf>, work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     if let Ok(result) = timeout(WARNING_DELAY, &mut work).await {
         return result;

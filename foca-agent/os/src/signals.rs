@@ -4,11 +4,11 @@ use std::fmt;
 
 #[cfg(unix)]
 pub(crate) use platform::ignores_hangup;
-pub(crate) use platform::{Hangups, Signals};
+pub use platform::{Hangups, Signals};
 
 /// A signal that stops the agent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Signal {
+pub enum Signal {
     /// `SIGINT`. On Windows, Ctrl-C or Ctrl-Break.
     Interrupt,
     /// `SIGTERM`, or `SIGHUP` after the controlling terminal was closed. On Windows, a closed
@@ -39,9 +39,11 @@ impl fmt::Display for Signal {
 
 /// A received signal and its name for the log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Caught {
-    pub(crate) name: &'static str,
-    pub(crate) signal: Signal,
+pub struct Caught {
+    /// The name, such as `SIGTERM`.
+    pub name: &'static str,
+    /// The signal that decides the exit code.
+    pub signal: Signal,
 }
 
 #[cfg(unix)]
@@ -54,7 +56,7 @@ mod platform {
 
     /// A stream of SIGHUPs. Each one either requests a reload or means that the terminal was
     /// closed.
-    pub(crate) struct Hangups {
+    pub struct Hangups {
         /// The SIGHUP listener, or `None` if the signal is ignored.
         signal: Option<tokio::signal::unix::Signal>,
         had_terminal: bool,
@@ -85,12 +87,12 @@ mod platform {
 
         /// Returns whether the process runs under `nohup`, in which case a SIGHUP reloads only
         /// files named on the command line.
-        pub(crate) const fn is_nohup(&self) -> bool {
+        pub const fn is_nohup(&self) -> bool {
             self.is_nohup
         }
 
         /// Waits for a reload request. Never completes if SIGHUP is ignored.
-        pub(crate) async fn next(&mut self) {
+        pub async fn next(&mut self) {
             while self.is_terminal_gone().await {}
         }
 
@@ -144,7 +146,7 @@ mod platform {
     }
 
     /// Handlers for the signals that stop the agent.
-    pub(crate) struct Signals {
+    pub struct Signals {
         interrupt: tokio::signal::unix::Signal,
         terminate: tokio::signal::unix::Signal,
         /// The stream of SIGHUPs. Under `nohup` it yields nothing.
@@ -155,7 +157,8 @@ mod platform {
     }
 
     impl Signals {
-        pub(crate) fn catch() -> io::Result<Self> {
+        /// Installs the handlers.
+        pub fn catch() -> io::Result<Self> {
             let hangups = if ignores_hangup() {
                 Hangups::ignore()
             } else {
@@ -172,7 +175,7 @@ mod platform {
         /// Makes SIGHUP request a reload instead of a shutdown, and returns the stream of requests.
         ///
         /// Under `nohup`, SIGHUP stays ignored unless the command line names a reloadable file.
-        pub(crate) fn enable_reload(&mut self, has_reloadable_files: bool) -> io::Result<Hangups> {
+        pub fn enable_reload(&mut self, has_reloadable_files: bool) -> io::Result<Hangups> {
             self.reloads = true;
             let is_nohup = self.hangups.is_nohup;
             if is_nohup && !has_reloadable_files {
@@ -186,7 +189,7 @@ mod platform {
         }
 
         /// Waits for the next signal that stops the agent. Cancel safe.
-        pub(crate) async fn next(&mut self) -> Caught {
+        pub async fn next(&mut self) -> Caught {
             let reloads = self.reloads;
             let hangup = async { while !self.hangups.is_terminal_gone().await && reloads {} };
             let (name, signal) = tokio::select! {
@@ -211,7 +214,7 @@ mod platform {
 
     use super::{Caught, Signal};
 
-    pub(crate) struct Hangups {}
+    pub struct Hangups {}
 
     impl Hangups {
         pub(crate) const fn is_nohup(&self) -> bool {
@@ -225,7 +228,7 @@ mod platform {
     }
 
     /// Handlers for the console events that stop the agent.
-    pub(crate) struct Signals {
+    pub struct Signals {
         ctrl_c: windows::CtrlC,
         ctrl_break: windows::CtrlBreak,
         close: windows::CtrlClose,

@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 /// Starts `work` on a new thread. The receiver gets its result, or closes if it panics.
-pub(crate) fn spawn_thread<T: Send + 'static>(
+pub fn spawn_thread<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<oneshot::Receiver<T>> {
@@ -23,13 +23,9 @@ pub(crate) fn spawn_thread<T: Send + 'static>(
 
 /// Runs `work` without blocking the thread that drives the node. Fails if no thread can start, or
 /// if `work` panics.
-pub(crate) async fn unblock<T: Send + 'static>(
+pub async fn unblock<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    // The paused clock of a unit test waits only for tokio's own threads.
-    if cfg!(test) {
-        return Ok(tokio::task::spawn_blocking(work).await?);
-    }
     let runtime = Handle::current();
     let work = move || {
         // Lets `work` register sockets.

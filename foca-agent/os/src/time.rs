@@ -9,11 +9,11 @@ const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1
 const DIGITS_MAX: usize = 20;
 
 /// The end of the year 9999, which every platform's `SystemTime` and RFC 3339 can represent.
-pub(crate) const UNIX_SECONDS_MAX: f64 = 253_402_300_799.0;
+pub const UNIX_SECONDS_MAX: f64 = 253_402_300_799.0;
 
 /// Returns the time since boot, which all processes share. On Linux it includes suspends.
 #[cfg(unix)]
-pub(crate) fn uptime() -> Duration {
+pub fn uptime() -> Duration {
     #[cfg(target_os = "linux")]
     let clock = nix::time::ClockId::CLOCK_BOOTTIME;
     #[cfg(not(target_os = "linux"))]
@@ -22,7 +22,7 @@ pub(crate) fn uptime() -> Duration {
 }
 
 /// Parses a duration such as `500ms`, `10s`, `1m30s` or `1d`. A bare number is in seconds.
-pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
+pub fn parse_time(text: &str) -> Result<Duration, String> {
     let text = text.trim();
     let text = text.strip_prefix('+').unwrap_or(text);
     if text.bytes().all(|byte| byte.is_ascii_digit())
@@ -51,13 +51,13 @@ pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
 
 /// Returns a duration in whole seconds, as the control API expects. It rounds up, so that `500ms`
 /// does not become zero.
-pub(crate) fn seconds_rounded_up(duration: Duration) -> u64 {
+pub fn seconds_rounded_up(duration: Duration) -> u64 {
     let fraction = u64::from(duration.subsec_nanos() > 0);
     duration.as_secs().saturating_add(fraction)
 }
 
 /// Formats elapsed seconds in the largest unit that fits, such as `3d`.
-pub(crate) fn age(seconds: f64) -> String {
+pub fn age(seconds: f64) -> String {
     let seconds = seconds.max(0.0) as u64;
     let (unit, unit_seconds) = UNITS
         .iter()
@@ -67,17 +67,18 @@ pub(crate) fn age(seconds: f64) -> String {
 }
 
 /// Returns the current time in seconds since the Unix epoch.
-pub(crate) fn now() -> f64 {
+pub fn now() -> f64 {
     unix_seconds(SystemTime::now())
 }
 
-pub(crate) fn unix_seconds(time: SystemTime) -> f64 {
+/// Returns `time` in seconds since the Unix epoch.
+pub fn unix_seconds(time: SystemTime) -> f64 {
     let since = time.duration_since(UNIX_EPOCH);
     since.unwrap_or_default().as_secs_f64()
 }
 
 /// Formats a Unix timestamp as a UTC date and time, such as `2026-09-21 14:13:20Z`.
-pub(crate) fn date(unix_seconds: f64) -> String {
+pub fn date(unix_seconds: f64) -> String {
     let time = UNIX_EPOCH + Duration::from_secs(unix_seconds.min(UNIX_SECONDS_MAX) as u64);
     let text = humantime::format_rfc3339_seconds(time).to_string();
     text.replace('T', " ")

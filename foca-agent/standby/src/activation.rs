@@ -14,9 +14,10 @@
 
 use std::time::Duration;
 
-use crate::commands::standby::lease::{LEASE, Lease};
-use crate::election::ElectionStatus;
-use crate::process::subreaper::{GRACE, kill_at};
+use foca_agent_api::election::ElectionStatus;
+
+use crate::lease::{LEASE, Lease};
+use crate::subreaper::{GRACE, kill_at};
 
 /// The longest time between two confirmations of an unbroken leadership. It is less than the
 /// handover delay of `lan`, so no other host can have led in between.

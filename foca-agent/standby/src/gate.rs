@@ -13,15 +13,15 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::Stdio;
 
+use foca_agent_api::reserved_names::SECRET_VARIABLE;
+use foca_agent_os::process::group::Group;
+use foca_agent_os::process::launch::{launch, own_program};
 use nix::errno::Errno;
 
-use crate::process::group::Group;
-use crate::process::guard::Guard;
-use crate::process::launch::{launch, own_program};
-use crate::util::reserved_names::SECRET_VARIABLE;
+use crate::guard::Guard;
 
 /// The first argument that makes this program a gate. The command follows it.
-pub(crate) const ARGUMENT: &str = "_gate";
+pub const ARGUMENT: &str = "_gate";
 
 /// The agent's secret, and the means to notify the service manager, which only the wrapper may do.
 const NOT_INHERITED: [&str; 4] = [
@@ -52,7 +52,7 @@ pub(crate) fn spawn(words: &[OsString], guard: &mut Guard) -> io::Result<Group> 
 }
 
 /// Replaces this process with the command. Returns if that fails, or if the parent has died.
-pub(crate) fn run(words: &[OsString]) -> io::Result<()> {
+pub fn run(words: &[OsString]) -> io::Result<()> {
     let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     socket.read_exact(&mut [0])?;
     // A background group that reads from a terminal would be stopped.

@@ -1,52 +1,64 @@
 //! `foca-agent standby`: keeping a command running on one host.
 //!
-//! The active host has these processes. Each has its own process group:
+//! Start with [`standby`]. The active host has these processes, each in its own process group:
 //!
 //! ```text
 //! wrapper              `supervisor.rs` does the I/O, and `activation.rs` decides
 //! ├── foca-agent run   the election, which the wrapper polls through `socket.rs`
-//! └── foca-subreaper   adopts orphans, and stops the service if the wrapper dies
-//!     │                (`process/subreaper.rs`)
-//!     └── COMMAND      starts as `process/gate.rs`
-//! sh                   kills the agent if the wrapper dies (`process/guard.rs`)
+//! └── foca-subreaper   adopts orphans, and stops the service if the wrapper dies (`subreaper.rs`)
+//!     └── COMMAND      starts as `gate.rs`
+//! sh                   kills the agent if the wrapper dies (`guard.rs`)
 //! sh                   kills the command's group if the subreaper dies
 //! ```
 //!
-//! A lease goes from the wrapper to its agent (`control/election.rs`), on to the agent of the next
-//! host in line, the *heir* (`election/lease_exchange.rs`), and with the next poll to its wrapper.
+//! A lease goes from the wrapper to its agent (the daemon's `control/election.rs`), on to the agent
+//! of the next host in line, the *heir* (`election/lease_exchange.rs`), and with the next poll to its
+//! wrapper.
+//!
+//! Only `foca-agent` uses this crate, so any release can change its interface.
+
+#![cfg(unix)]
+#![forbid(unsafe_code)]
 
 mod activation;
+pub mod gate;
+mod guard;
 mod lease;
+pub mod options;
+mod procfs;
+mod service;
 #[cfg(test)]
 mod simulation;
 mod socket;
+pub mod subreaper;
 mod supervisor;
+mod tree;
 
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 use std::{env, io};
 
-use tracing::warn;
-
-use crate::Failure;
-use crate::cli::run_args::AgentOptions;
-use crate::cli::standby::{OWN_CONFIG, StandbyOptions};
-use crate::client::connection::Agent;
-use crate::commands::check::check;
-use crate::daemon::systemd::Notifier;
-use crate::election::standby_check::WRAPPED_VAR;
-use crate::process::group::Group;
-use crate::process::guard::Guard;
-use crate::process::launch::{check_executable, report_failed_start};
-use crate::util::tasks::Tasks;
+use foca_agent_api::reserved_names::WRAPPED_VAR;
+use foca_agent_client::connection::Agent;
+use foca_agent_daemon::check::check;
+use foca_agent_daemon::options::run_args::AgentOptions;
+use foca_agent_daemon::systemd::Notifier;
+use foca_agent_os::error::Failure;
+use foca_agent_os::process::group::Group;
+use foca_agent_os::process::launch::{check_executable, report_failed_start};
+use foca_agent_os::tasks::Tasks;
 use socket::Socket;
 use supervisor::Supervisor;
+use tracing::warn;
+
+use crate::guard::Guard;
+use crate::options::{OWN_CONFIG, StandbyOptions};
 
 /// How long the agent gets to leave, write its files and run its handlers.
 const AGENT_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs an agent, and the command while that leads. Returns the code to exit with.
-pub(crate) async fn standby(options: &StandbyOptions) -> Result<ExitCode, Failure> {
+pub async fn standby(options: &StandbyOptions) -> Result<ExitCode, Failure> {
     // On most hosts, the first real start is during a failover.
     if let Err(error) = check_executable(&options.command[0]) {
         return Ok(report_failed_start(&options.command, &error).into());

@@ -5,11 +5,10 @@ use std::iter::successors;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use clap::Command;
 use clap::error::{ContextKind, ContextValue};
-use clap::{CommandFactory as _, Parser as _};
-
-use crate::cli::args::{Action, Arguments, invalid};
-use crate::cli::run_args::{AgentOptions, Profile, Quorum};
+use foca_agent_daemon::options::parse::invalid;
+use foca_agent_daemon::options::run_args::{AgentOptions, Profile, Quorum};
 
 /// The config file of the systemd unit.
 const HOST_CONFIG: &str = "/etc/foca/agent.toml";
@@ -17,8 +16,10 @@ const HOST_CONFIG: &str = "/etc/foca/agent.toml";
 pub(crate) const OWN_CONFIG: &str = "`standby` starts an agent of its own, so give each service a \
     config file with its own port (bind), cluster and election";
 
-pub(crate) struct StandbyOptions {
-    pub(crate) agent: AgentOptions,
+/// The parsed command line of `standby`.
+pub struct StandbyOptions {
+    /// The options of its agent.
+    pub agent: AgentOptions,
     /// The arguments that `agent` was parsed from, starting with `run`.
     pub(crate) run: Vec<OsString>,
     /// The program and its arguments.
@@ -27,12 +28,12 @@ pub(crate) struct StandbyOptions {
 
 impl StandbyOptions {
     /// Parses the words after `standby`, and the config file that they name.
-    pub(crate) fn parse(words: &[OsString]) -> clap::error::Result<Self> {
+    pub fn parse(words: &[OsString], root: fn() -> Command) -> clap::error::Result<Self> {
         let mut parts = words.splitn(2, |word| word == "--");
         let options = parts.next().unwrap_or_default();
         // clap recognises these only as the first word, and reports the help as an error.
         if let Some(help) = options.iter().find(|it| *it == "-h" || *it == "--help") {
-            Arguments::try_parse_from(["foca-agent".into(), "standby".into(), help.clone()])?;
+            root().try_get_matches_from(["foca-agent".into(), "standby".into(), help.clone()])?;
         }
         let Some(command @ [_, ..]) = parts.next() else {
             return Err(invalid(
@@ -43,10 +44,7 @@ impl StandbyOptions {
 
         let mut run = [&["run".into()], options].concat();
         let line = [&["foca-agent".into()], &run[..]].concat();
-        let arguments = Arguments::parse_with_config(line).map_err(with_own_usage)?;
-        let Action::Run(mut agent) = arguments.action else {
-            unreachable!("the line starts with `run`");
-        };
+        let mut agent = AgentOptions::parse(line).map_err(|it| with_own_usage(it, root()))?;
 
         // A stall stops the service regardless, so a tolerance would only delay the failover.
         if agent.profile == Profile::Lan && agent.tuning.pause_tolerance.is_none() {
@@ -61,7 +59,7 @@ impl StandbyOptions {
     }
 
     /// Rejects the options of `run` that do not suit `standby`.
-    pub(crate) fn validate(&self) -> clap::error::Result<()> {
+    pub fn validate(&self) -> clap::error::Result<()> {
         let agent = &self.agent;
         let config = agent.config.as_ref().and_then(|it| it.canonicalize().ok());
         if config.is_some() && config == Path::new(HOST_CONFIG).canonicalize().ok() {
@@ -120,9 +118,9 @@ fn descriptor(path: &Path) -> Option<PathBuf> {
 }
 
 /// Replaces the usage of `run`, and drops the tip to put an unknown option after `--`.
-fn with_own_usage(mut error: clap::Error) -> clap::Error {
+fn with_own_usage(mut error: clap::Error, mut root: Command) -> clap::Error {
     error.remove(ContextKind::Suggested);
-    if let Some(standby) = Arguments::command().find_subcommand_mut("standby") {
+    if let Some(standby) = root.find_subcommand_mut("standby") {
         let usage = ContextValue::StyledStr(standby.render_usage());
         error.insert(ContextKind::Usage, usage);
     }
@@ -138,7 +136,7 @@ mod tests {
         for (options, seconds) in [("", 0), ("--profile=fast", 3), ("--pause-tolerance=9s", 9)] {
             let line = format!("--election=job --quorum=2 {options} -- true");
             let words: Vec<_> = line.split_whitespace().map(OsString::from).collect();
-            let parsed = StandbyOptions::parse(&words).expect("valid");
+            let parsed = StandbyOptions::parse(&words, Default::default).expect("valid");
             assert_eq!(parsed.agent.protocol().pause_tolerance.as_secs(), seconds);
 
             // The agent parses its arguments again.

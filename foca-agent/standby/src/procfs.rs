@@ -87,8 +87,9 @@ mod tests {
     use std::os::unix::fs::symlink;
     use std::process::{Command, Stdio};
 
+    use foca_runtime_support::skip::require;
+
     use super::*;
-    use crate::util::skip::require;
 
     #[test]
     fn reused_id_is_another_process() {

@@ -4,6 +4,9 @@ use std::ffi::OsString;
 use std::io;
 use std::time::{Duration, Instant};
 
+use foca_agent_api::member_names::few;
+use foca_agent_os::process::group::{Group, KILL_TIMEOUT, POLL_INTERVAL, Stop};
+use foca_agent_os::process::launch::exit_code;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -12,12 +15,9 @@ use tokio::net::UnixStream;
 use tokio::time::sleep;
 use tracing::info;
 
-use crate::process::group::{Group, KILL_TIMEOUT, POLL_INTERVAL, Stop};
-use crate::process::launch::exit_code;
-use crate::process::procfs::Process;
-use crate::process::subreaper;
-use crate::process::tree::Tree;
-use crate::util::member_names::few;
+use crate::procfs::Process;
+use crate::subreaper;
+use crate::tree::Tree;
 
 /// How long the other processes get to follow a command that has exited with 0. Helpers such as a
 /// `tee` for its log end a moment after it.

@@ -4,16 +4,16 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs, io};
 
+use foca_agent_api::election::{PASS_LEASE, POLL, PollResponse};
+use foca_agent_client::schema::ErrorResponse;
+use foca_agent_os::error::Failure;
 use nix::unistd::mkdtemp;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use crate::Failure;
-use crate::client::schema::ErrorResponse;
-use crate::commands::standby::activation::{GAP_MAX, Report};
-use crate::control::election::{PASS_LEASE, POLL, PollResponse};
+use crate::activation::{GAP_MAX, Report};
 
 pub(super) struct Socket {
     pub(super) path: PathBuf,
@@ -97,11 +97,11 @@ impl Drop for Socket {
 
 #[cfg(test)]
 mod tests {
+    use foca_runtime_support::skip::require;
     use tokio::io::Interest;
     use tokio::net::UnixListener;
 
     use super::*;
-    use crate::util::skip::require;
 
     #[tokio::test]
     async fn failed_request_has_its_real_cause() {

@@ -18,6 +18,11 @@ use std::os::unix::net::UnixStream;
 use std::process;
 use std::time::{Duration, Instant};
 
+use foca_agent_os::logging::{LogFormat, is_json, print_error};
+use foca_agent_os::process::forwarder::Forwarder;
+use foca_agent_os::process::group::{Group, KILL_TIMEOUT, POLL_INTERVAL};
+use foca_agent_os::process::launch::{exit_code, own_program};
+use foca_agent_os::time::uptime;
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
@@ -25,16 +30,10 @@ use nix::unistd::{Pid, write};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::sleep;
 
-use crate::cli::run_args::LogFormat;
-use crate::logging::{is_json, print_error};
-use crate::process::forwarder::Forwarder;
-use crate::process::gate;
-use crate::process::group::{Group, KILL_TIMEOUT, POLL_INTERVAL};
-use crate::process::guard::Guard;
-use crate::process::launch::{exit_code, own_program};
-use crate::process::procfs::Process;
-use crate::process::tree::Tree;
-use crate::util::time::uptime;
+use crate::gate;
+use crate::guard::Guard;
+use crate::procfs::Process;
+use crate::tree::Tree;
 
 /// The time between SIGTERM and SIGKILL, unless a deadline comes first.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
@@ -46,7 +45,7 @@ const ARGUMENT: &str = "_subreaper";
 const JSON_ARGUMENT: &str = "_subreaper-json";
 
 /// Returns the format of the wrapper's log if the first `argument` makes this program a subreaper.
-pub(crate) fn log_format(argument: &OsStr) -> Option<LogFormat> {
+pub fn log_format(argument: &OsStr) -> Option<LogFormat> {
     match argument.to_str()? {
         ARGUMENT => Some(LogFormat::Text),
         JSON_ARGUMENT => Some(LogFormat::Json),
@@ -86,7 +85,7 @@ pub(crate) fn send_deadline(socket: impl AsFd, deadline: Duration) {
 }
 
 /// Runs the command, and returns once its descendants have ended too. Needs the orphan reaper.
-pub(crate) async fn run(words: &[OsString]) -> io::Result<()> {
+pub async fn run(words: &[OsString]) -> io::Result<()> {
     // Survive the signals that a service manager sends to all processes of a unit.
     let _signals = Forwarder::catch()?;
     let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
@@ -121,7 +120,7 @@ fn adopt_orphans() -> io::Result<()> {
     {
         // Otherwise `top` and systemd would call this process "exe".
         let _ = nix::sys::prctl::set_name(c"foca-subreaper");
-        if crate::process::procfs::is_usable() {
+        if crate::procfs::is_usable() {
             nix::sys::prctl::set_child_subreaper(true)?;
         }
     }

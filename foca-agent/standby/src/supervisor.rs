@@ -7,6 +7,12 @@ use std::pin::pin;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use foca_agent_os::error::{BIND_FAILED, Failure};
+use foca_agent_os::process::forwarder::{Forwarder, terminal_delivers};
+use foca_agent_os::process::group::Stop as _;
+use foca_agent_os::process::launch::{exit_code, report_failed_start};
+use foca_agent_os::signals::Signals;
+use foca_agent_os::time::uptime;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use tokio::process::Child;
@@ -14,18 +20,11 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
-use crate::Failure;
-use crate::cli::standby::OWN_CONFIG;
-use crate::commands::standby::activation::{Action, Activation, Report};
-use crate::commands::standby::lease::LEASE;
-use crate::commands::standby::socket::Socket;
-use crate::error::BIND_FAILED;
-use crate::process::forwarder::{Forwarder, terminal_delivers};
-use crate::process::group::Stop as _;
-use crate::process::launch::{exit_code, report_failed_start};
-use crate::process::service::Service;
-use crate::signals::Signals;
-use crate::util::time::uptime;
+use crate::activation::{Action, Activation, Report};
+use crate::lease::LEASE;
+use crate::options::OWN_CONFIG;
+use crate::service::Service;
+use crate::socket::Socket;
 
 /// Interval between requests to the agent.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -4,7 +4,8 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 
-use crate::process::procfs::{self, Process};
+use crate::procfs;
+use crate::procfs::Process;
 
 /// A command's process group, and the other descendants of its subreaper.
 pub(crate) struct Tree {

@@ -2,13 +2,13 @@
 
 use std::io::{self, Read as _};
 
+use foca_agent_os::error::Failure;
 use foca_http::Filter;
 use serde_json::json;
 
-use crate::Failure;
-use crate::cli::client_args::EventOptions;
-use crate::client::connection::Agent;
-use crate::client::output::{print_json, warn};
+use crate::connection::Agent;
+use crate::options::EventOptions;
+use crate::output::{print_json, warn};
 
 /// The payload argument that means "read from stdin".
 const STDIN: &str = "-";
@@ -17,7 +17,8 @@ const STDIN: &str = "-";
 /// the agent enforces it.
 const STDIN_BYTES_MAX: u64 = 64 * 1_024;
 
-pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {
+/// Broadcasts a user event.
+pub fn event(options: &EventOptions) -> Result<(), Failure> {
     let payload = match &*options.payload {
         STDIN => read_stdin()?,
         text => text.to_owned(),

@@ -1,16 +1,17 @@
 //! `foca-agent forget`: removal of failed or departed members from all member lists.
 
+use foca_agent_api::member_names::with_name;
+use foca_agent_api::responses::ForgetResponse;
+use foca_agent_os::error::Failure;
 use serde_json::json;
 
-use crate::Failure;
-use crate::cli::client_args::ForgetOptions;
-use crate::client::connection::{Agent, parse};
-use crate::client::output::{note, print_json};
-use crate::client::selector::Selector;
-use crate::control::events::ForgetResponse;
-use crate::util::member_names::with_name;
+use crate::connection::{Agent, parse};
+use crate::options::ForgetOptions;
+use crate::output::{note, print_json};
+use crate::selector::Selector;
 
-pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
+/// Removes departed members from the lists of all agents.
+pub fn forget(options: &ForgetOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let selector = Selector::parse(&options.selectors, &agent)?;
     let body = match selector.names.first() {

@@ -1,19 +1,20 @@
 //! `foca-agent info`: the status of the local agent.
 
+use foca_agent_api::election::ElectionStatus;
+use foca_agent_api::member_names::{few, printable};
+use foca_agent_os::error::Failure;
+use foca_agent_os::time::{age, now};
 use foca_runtime_tokio::text::replace_controls;
 
-use crate::Failure;
-use crate::cli::client_args::InfoOptions;
-use crate::client::commands::info_member::diagnose;
-use crate::client::connection::{Agent, parse};
-use crate::client::format::times;
-use crate::client::output::{print_json, print_text};
-use crate::client::schema::{HandlerStatus, Info, MemberCounts};
-use crate::election::ElectionStatus;
-use crate::util::member_names::{few, printable};
-use crate::util::time::{age, now};
+use crate::commands::info_member::diagnose;
+use crate::connection::{Agent, parse};
+use crate::format::times;
+use crate::options::InfoOptions;
+use crate::output::{print_json, print_text};
+use crate::schema::{HandlerStatus, Info, MemberCounts};
 
-pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
+/// Prints the status of the agent, or of one member.
+pub fn info(options: &InfoOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     if let Some(word) = &options.member {
         let diagnosis = diagnose(&agent, word)?;

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use foca_agent_api::member_names::{few, is_name_of, printable, unknown_name, with_name};
+use foca_agent_api::member_ref::MemberRef;
+use foca_agent_api::status::{STATUS, Status};
+use foca_agent_os::error::Failure;
+use foca_agent_os::time::{age, now};
 use serde::Serialize;
 
-use crate::Failure;
-use crate::client::commands::log;
-use crate::client::commands::ping::STATUS_TIMEOUT;
-use crate::client::connection::Agent;
-use crate::client::format::{tags, times};
-use crate::client::probe_failures::{FailureReports, HOUR, ProbeFailure};
-use crate::client::responses::Query;
-use crate::client::schema::{Member, MemberRef};
-use crate::peer_api::status::{STATUS, Status};
-use crate::util::member_names::{few, is_name_of, printable, unknown_name, with_name};
-use crate::util::time::{age, now};
+use crate::commands::log;
+use crate::commands::ping::STATUS_TIMEOUT;
+use crate::connection::Agent;
+use crate::format::{tags, times};
+use crate::probe_failures::{FailureReports, HOUR, ProbeFailure};
+use crate::responses::Query;
+use crate::schema::Member;
 
 /// Events that indicate a problem with a member, as pairs of event name and display label.
 const PROBLEM_EVENTS: [(&str, &str); 4] = [
@@ -233,7 +234,7 @@ fn describe_failure(failure: &ProbeFailure) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::connection::parse;
+    use crate::connection::parse;
 
     #[test]
     fn diagnosis_names_the_peer_at_fault() {

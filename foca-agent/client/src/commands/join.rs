@@ -1,17 +1,23 @@
 //! `foca-agent join`: new seeds for a running agent.
 
+use std::net::SocketAddr;
+
+use foca_agent_api::responses::{JoinResponse, JoinStatus, SeedReport};
+use foca_agent_os::error::Failure;
 use serde_json::json;
 
-use crate::Failure;
-use crate::cli::client_args::JoinOptions;
-use crate::client::connection::{Agent, parse};
-use crate::client::output::{print_json, print_text};
-use crate::control::join::{JoinResponse, JoinStatus, SeedReport, normalize};
+use crate::connection::{Agent, parse};
+use crate::options::JoinOptions;
+use crate::output::{print_json, print_text};
 
 /// Number of seeds per request. One takes up to 8 s, well within the client's timeout.
 const BATCH_LEN: usize = 64;
 
-pub(crate) fn join(options: &JoinOptions) -> Result<(), Failure> {
+/// Adds seeds to the agent. `normalize` checks a seed as the agent at that address would.
+pub fn join(
+    options: &JoinOptions,
+    normalize: fn(&str, SocketAddr) -> Result<String, Failure>,
+) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     // The agent checks too, but only this check yields the exit codes of `run`.
     if let Ok(own) = agent.info()?.addr.parse() {

@@ -5,20 +5,21 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use foca_agent_api::keys::{
+    KEY_IDS, KEYS, KEYS_UNKNOWN, Keys, PLAINTEXT, RESPONSE_TOO_LONG, cluster_tag,
+};
+use foca_agent_api::member_names::{few, members, printable};
+use foca_agent_api::secret_source::Source;
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::text::sanitize;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::Failure;
-use crate::cli::client_args::ClientOptions;
-use crate::client::connection::Agent;
-use crate::client::output::{print_json, print_text};
-use crate::client::responses::Query;
-use crate::client::schema::{Info, Response};
-use crate::keyring::encryption_policy::cluster_tag;
-use crate::keyring::report::{KEY_IDS, KEYS, KEYS_UNKNOWN, Keys, PLAINTEXT, RESPONSE_TOO_LONG};
-use crate::keyring::source::Source;
-use crate::util::member_names::{few, members, printable};
+use crate::connection::Agent;
+use crate::options::ClientOptions;
+use crate::output::{print_json, print_text};
+use crate::responses::Query;
+use crate::schema::{Info, Response};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -52,7 +53,8 @@ struct Progress {
     next: Option<String>,
 }
 
-pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Result<(), Failure> {
+/// Prints the keys of all members, and compares them with the secret file `expect`.
+pub fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Result<(), Failure> {
     let agent = Agent::find(options)?;
     let info = agent.info()?;
     let expected = expect

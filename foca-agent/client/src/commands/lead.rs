@@ -7,20 +7,20 @@ use std::os::unix::process::CommandExt as _;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use foca_agent_api::election::{LEADING, TAG};
+use foca_agent_os::error::Failure;
+use foca_agent_os::process::forwarder::{Forwarder, terminal_delivers};
+use foca_agent_os::process::launch::{exit_code, launch, report_failed_start};
+use foca_agent_os::time;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::Failure;
-use crate::cli::client_args::{ClientOptions, LeadOptions};
-use crate::client::connection::{Agent, parse};
-use crate::client::output::warn;
-use crate::client::schema::Response;
-use crate::election::{LEADING, TAG};
-use crate::process::forwarder::{Forwarder, terminal_delivers};
-use crate::process::launch::{exit_code, launch, report_failed_start};
-use crate::util::time;
+use crate::connection::{Agent, parse};
+use crate::options::{ClientOptions, LeadOptions};
+use crate::output::warn;
+use crate::schema::Response;
 
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -41,7 +41,7 @@ const AFTER_MINUTE: Duration = Duration::from_secs(6);
 
 /// Runs the command if the agent is the leader, and returns the code to exit with. Without
 /// `--step-down`, the command replaces this process.
-pub(crate) async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
+pub async fn lead(options: &LeadOptions) -> Result<ExitCode, Failure> {
     let agent = Agent::find(&ClientOptions {
         agent: options.agent.clone(),
         json: false,

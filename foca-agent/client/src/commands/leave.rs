@@ -3,18 +3,20 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use crate::Failure;
-use crate::cli::client_args::ClientOptions;
-use crate::client::connection::{Agent, parse};
-use crate::client::output::{print_json, print_text, warn};
-use crate::context::lifecycle_requests::LeaveReport;
+use foca_agent_api::responses::LeaveReport;
+use foca_agent_os::error::Failure;
+
+use crate::connection::{Agent, parse};
+use crate::options::ClientOptions;
+use crate::output::{print_json, print_text, warn};
 
 /// How long to wait, after the agent has left the cluster, for it to close its control socket.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
+/// Makes the agent leave, and waits for its exit.
+pub fn leave(options: &ClientOptions) -> Result<(), Failure> {
     let agent = Agent::find(options)?;
     let text = agent.request_text("POST /v1/leave", "")?;
     let LeaveReport {

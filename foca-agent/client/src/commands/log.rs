@@ -5,23 +5,24 @@ use std::io::BufRead as _;
 use std::time::Duration;
 
 use base64ct::{Base64, Encoding as _};
+use foca_agent_api::forget::{forgotten, parse_forget_members};
+use foca_agent_api::member_names::with_name;
+use foca_agent_os::error::Failure;
+use foca_agent_os::time::{date, seconds_rounded_up};
 use foca_runtime_tokio::text::sanitize_lines;
 
-use crate::Failure;
-use crate::cli::client_args::{EVENT_TYPES, LogOptions, resolve_alias};
-use crate::client::connection::{Agent, parse};
-use crate::client::format;
-use crate::client::output::{note, print_json, print_text};
-use crate::client::schema::Entry;
-use crate::client::selector::Selector;
-use crate::peer_api::forget::{forgotten, parse_forget_members};
-use crate::util::member_names::with_name;
-use crate::util::time::{date, seconds_rounded_up};
+use crate::connection::{Agent, parse};
+use crate::format;
+use crate::options::{EVENT_TYPES, LogOptions, resolve_alias};
+use crate::output::{note, print_json, print_text};
+use crate::schema::Entry;
+use crate::selector::Selector;
 
 /// The default of `--since`. It exceeds any agent's uptime, so the whole history is shown.
 const SINCE_DEFAULT: Duration = Duration::from_secs(u32::MAX as u64);
 
-pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
+/// Prints the agent's history of events.
+pub fn log(options: &LogOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let selector = Selector::parse(&options.selectors, &agent)?;
     if options.follow {
@@ -182,7 +183,7 @@ mod tests {
     use std::thread;
 
     use super::*;
-    use crate::cli::client_args::ClientOptions;
+    use crate::options::ClientOptions;
 
     #[test]
     fn follow_fails_when_the_agent_closes_the_stream() {

@@ -2,21 +2,22 @@
 
 use std::io::{IsTerminal as _, stdout};
 
-use serde_json::Value;
-
-use crate::Failure;
-use crate::cli::client_args::MembersOptions;
-use crate::client::connection::{Agent, parse};
-use crate::client::format::tags;
-use crate::client::output::{print_json, print_text, warn};
-use crate::client::schema::{Member, MemberList};
-use crate::client::selector::Selector;
-use crate::util::member_names::{
+use foca_agent_api::member_names::{
     LEFT_MEMBERS_HINT, NO_FILTER_MATCH, called, unknown_current_member, unknown_name,
 };
-use crate::util::time::{age, now};
+use foca_agent_os::error::Failure;
+use foca_agent_os::time::{age, now};
+use serde_json::Value;
 
-pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
+use crate::connection::{Agent, parse};
+use crate::format::tags;
+use crate::options::MembersOptions;
+use crate::output::{print_json, print_text, warn};
+use crate::schema::{Member, MemberList};
+use crate::selector::Selector;
+
+/// Prints the member list.
+pub fn members(options: &MembersOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let selector = Selector::parse(&options.selectors, &agent)?;
     warn_about_filters(&agent, &selector)?;

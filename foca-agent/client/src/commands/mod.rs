@@ -1,17 +1,17 @@
 //! The subcommands that talk to a running agent.
 
-pub(crate) mod event;
-pub(crate) mod forget;
-pub(crate) mod info;
+pub mod event;
+pub mod forget;
+pub mod info;
 pub(crate) mod info_member;
-pub(crate) mod join;
-pub(crate) mod keys_cluster;
-pub(crate) mod lead;
-pub(crate) mod leave;
-pub(crate) mod log;
-pub(crate) mod members;
-pub(crate) mod ping;
-pub(crate) mod query;
-pub(crate) mod reload;
-pub(crate) mod tags;
-pub(crate) mod wait;
+pub mod join;
+pub mod keys_cluster;
+pub mod lead;
+pub mod leave;
+pub mod log;
+pub mod members;
+pub mod ping;
+pub mod query;
+pub mod reload;
+pub mod tags;
+pub mod wait;

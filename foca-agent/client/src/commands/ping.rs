@@ -2,19 +2,21 @@
 
 use std::time::Duration;
 
-use crate::Failure;
-use crate::cli::client_args::PingOptions;
-use crate::client::connection::Agent;
-use crate::client::output::{print_json, print_text};
-use crate::client::responses::Query;
-use crate::client::schema::{Info, Response};
-use crate::peer_api::status::{STATUS, Status};
-use crate::util::member_names::{members, printable};
+use foca_agent_api::member_names::{members, printable};
+use foca_agent_api::status::{STATUS, Status};
+use foca_agent_os::error::Failure;
+
+use crate::connection::Agent;
+use crate::options::PingOptions;
+use crate::output::{print_json, print_text};
+use crate::responses::Query;
+use crate::schema::{Info, Response};
 
 /// Timeout of the status query.
 pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
+/// Prints which members respond, and whether they have the same view.
+pub fn ping(options: &PingOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let own = agent.info()?;
     let query = Query::internal(STATUS, &options.selectors, STATUS_TIMEOUT);

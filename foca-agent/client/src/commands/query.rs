@@ -1,13 +1,15 @@
 //! `foca-agent query`: user queries and their responses.
 
-use crate::Failure;
-use crate::cli::client_args::QueryOptions;
-use crate::client::connection::{Agent, parse};
-use crate::client::output::{note, print_json, print_text};
-use crate::client::responses::Query;
-use crate::client::schema::{Response, Target};
+use foca_agent_os::error::Failure;
 
-pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
+use crate::connection::{Agent, parse};
+use crate::options::QueryOptions;
+use crate::output::{note, print_json, print_text};
+use crate::responses::Query;
+use crate::schema::{Response, Target};
+
+/// Sends a query, and prints the responses.
+pub fn query(options: &QueryOptions) -> Result<(), Failure> {
     let query = Query {
         name: &options.name,
         payload: &options.payload,

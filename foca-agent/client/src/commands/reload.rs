@@ -1,17 +1,18 @@
 //! `foca-agent reload`, which makes a running agent reload its config file, tags and secret, and
 //! prints the result.
 
+use foca_agent_api::pid_link::PidLink;
+use foca_agent_api::responses::ReloadReport;
+use foca_agent_os::error::Failure;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::Failure;
-use crate::cli::client_args::ReloadOptions;
-use crate::client::connection::{Agent, parse};
-use crate::client::output::{print_json, print_text, warn};
-use crate::context::lifecycle_requests::ReloadReport;
-use crate::control::pid_link::PidLink;
+use crate::connection::{Agent, parse};
+use crate::options::ReloadOptions;
+use crate::output::{print_json, print_text, warn};
 
-pub(crate) fn reload(options: &ReloadOptions) -> Result<(), Failure> {
+/// Makes the agent reload its config file, tags and secret.
+pub fn reload(options: &ReloadOptions) -> Result<(), Failure> {
     let agent = match options.pid {
         None => Agent::find(&options.client)?,
         Some(pid) => match PidLink::path(pid.unsigned_abs()).filter(|link| link.exists()) {

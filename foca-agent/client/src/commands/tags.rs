@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::Failure;
-use crate::cli::client_args::TagsOptions;
-use crate::client::connection::{Agent, parse};
-use crate::client::output::print_text;
-use crate::util::stdout::put;
+use foca_agent_os::error::Failure;
+use foca_agent_os::stdout::put;
 
-pub(crate) fn tags(options: &TagsOptions) -> Result<(), Failure> {
+use crate::connection::{Agent, parse};
+use crate::options::TagsOptions;
+use crate::output::print_text;
+
+/// Prints or changes the agent's tags.
+pub fn tags(options: &TagsOptions) -> Result<(), Failure> {
     let changes: BTreeMap<_, _> = options.tags.iter().cloned().collect();
     let body = serde_json::to_string(&changes).unwrap_or_default();
     let text = Agent::find(&options.client)?.request_text("POST /v1/tags", &body)?;

@@ -3,11 +3,12 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use crate::Failure;
-use crate::cli::client_args::WaitOptions;
-use crate::client::connection::Agent;
-use crate::client::output::warn;
-use crate::client::selector::{Selector, reject_split_filter};
+use foca_agent_os::error::Failure;
+
+use crate::connection::Agent;
+use crate::options::WaitOptions;
+use crate::output::warn;
+use crate::selector::{Selector, reject_split_filter};
 
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -20,7 +21,8 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// a member without metadata stays pending for 15 s.
 const TAGS_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
+/// Waits until the agent is ready, or until enough members are alive.
+pub fn wait(options: &WaitOptions) -> Result<(), Failure> {
     Selector::warn_about_conflict(&options.selectors);
     let start = Instant::now();
     let mut has_responded = false;
@@ -130,7 +132,7 @@ mod tests {
     use std::thread;
 
     use super::*;
-    use crate::cli::client_args::ClientOptions;
+    use crate::options::ClientOptions;
 
     const MEMBERS: &str = r#"{"members":[{"addr":"10.0.0.1:7946","generation":0,"name":"db",
         "state":"alive","since":0,"tags":{"role":"db"}}]}"#;

@@ -3,53 +3,17 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use foca_agent_api::responses::{LeaveReport, ReloadReport};
+use foca_agent_os::mutex::lock;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::timeout;
-
-use crate::util::mutex::lock;
 
 /// Maximum time for which the agent delays its exit in order to respond to clients that requested
 /// the leave.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The result of a reload.
-#[derive(Clone, Default, Deserialize, Serialize)]
-pub(crate) struct ReloadReport {
-    /// Descriptions of the tags and keys now in effect.
-    pub(crate) messages: Vec<String>,
-    pub(crate) warnings: Vec<String>,
-    /// Changed options that take effect only after a restart.
-    pub(crate) restart: Vec<String>,
-    #[serde(skip)]
-    pub(crate) errors: Vec<String>,
-}
-
-impl ReloadReport {
-    /// Returns why the reload did not apply everything, if it did not.
-    pub(crate) fn failure(&self) -> Option<String> {
-        let mut problems = self.errors.clone();
-        problems.extend(self.restart_message());
-        (!problems.is_empty()).then(|| problems.join("; "))
-    }
-
-    pub(crate) fn restart_message(&self) -> Option<String> {
-        let options = self.restart.join(", ");
-        (!options.is_empty()).then(|| format!("only a restart changes {options}"))
-    }
-}
-
-/// The result of a graceful leave.
-#[derive(Clone, Deserialize, Serialize)]
-pub(crate) struct LeaveReport {
-    pub(crate) peers: usize,
-    /// The number of peers that the leave notice was sent to.
-    pub(crate) notified: usize,
-    pub(crate) warnings: Vec<String>,
-}
-
 /// The reload and leave requests that the agent has yet to complete.
-pub(crate) struct Requests {
+pub struct Requests {
     reload: Notify,
     /// A channel to each client that is waiting for the result of a reload. There is at most one
     /// per connection to the control socket.

@@ -6,20 +6,24 @@ use std::sync::Arc;
 
 use foca_runtime_tokio::Handle;
 
-use crate::cli::run_args::AgentOptions;
 use crate::context::lifecycle_requests::Requests;
 use crate::election::Election;
+use crate::options::run_args::AgentOptions;
 use crate::persist::local_tags::LocalTags;
 
 /// The node, options and tags of a running agent. Clones share them.
 #[derive(Clone)]
-pub(crate) struct Context {
-    pub(crate) handle: Handle,
+pub struct Context {
+    /// The node.
+    pub handle: Handle,
     /// The options at startup. A reload does not change them.
-    pub(crate) options: Arc<AgentOptions>,
-    pub(crate) tags: LocalTags,
-    pub(crate) election: Option<Election>,
-    pub(crate) requests: Arc<Requests>,
+    pub options: Arc<AgentOptions>,
+    /// The configured tags, and their overrides.
+    pub tags: LocalTags,
+    /// The election of `--election`.
+    pub election: Option<Election>,
+    /// The reloads and the leave that the control socket has requested.
+    pub requests: Arc<Requests>,
     /// Whether the node has a cluster secret. Only a restart changes this.
-    pub(crate) has_secret: bool,
+    pub has_secret: bool,
 }

@@ -1,24 +1,14 @@
 //! The routes of the election: stepping down, and those through which `standby` uses its agent.
 
-use std::time::Duration;
-
+use foca_agent_api::election::PollResponse;
 use foca_http::{Body, Problem, json};
 use http::{Response, StatusCode};
-use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::control::request::{parse_body, unavailable};
-use crate::election::{Election, ElectionStatus};
+use crate::election::Election;
 
 // These two are not part of the API, because a wrapper and its agent have the same version.
-pub(crate) const POLL: &str = "/internal/poll";
-pub(crate) const PASS_LEASE: &str = "/internal/pass-lease";
-
-#[derive(Deserialize, Serialize)]
-pub(crate) struct PollResponse {
-    pub(crate) lease: Option<Duration>,
-    pub(crate) status: ElectionStatus,
-}
 
 pub(crate) fn post_step_down(context: &Context) -> Result<Response<Body>, Problem> {
     let stepped_down = election(context)?.step_down();

@@ -3,23 +3,25 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use foca_agent_api::forget::{address_event, member_events};
+use foca_agent_api::member_names::{matches_member, name, unknown_name, with_name};
+use foca_agent_api::member_ref::MemberRef;
+use foca_agent_api::reserved_names::RESERVED_PREFIX;
+use foca_agent_api::responses::ForgetResponse;
 use foca_http::filter_check::{check_filters, explain_no_match};
 use foca_http::{Body, Filter, Problem, json};
 use foca_runtime_tokio::error::EventError;
 use foca_runtime_tokio::metadata::NamedEvent;
 use foca_runtime_tokio::{Handle, MemberView, NodeId, State};
 use http::{Response, StatusCode};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use crate::control::isolation::{is_isolated, warn_if_isolated};
 use crate::control::query::parse_filters;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unavailable, unknown_member,
 };
-use crate::peer_api::forget::{address_event, forget, member_events};
-use crate::util::member_names::{matches_member, name, unknown_name, with_name};
-use crate::util::member_ref::MemberRef;
-use crate::util::reserved_names::RESERVED_PREFIX;
+use crate::peer_api::forget::forget;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -46,15 +48,6 @@ struct ForgetRequest {
 enum Departure {
     Down,
     Left,
-}
-
-#[derive(Deserialize, Serialize)]
-pub(crate) struct ForgetResponse {
-    /// Whether this agent's member list contained any of the members to forget.
-    pub(crate) listed: bool,
-    /// The number of members removed from this agent's roster.
-    forgotten: usize,
-    pub(crate) members: Vec<MemberRef>,
 }
 
 /// Hint appended to the error when a forget request names an unknown member.

@@ -1,10 +1,9 @@
 //! Detection of an agent that reaches no peer, for the commands that need one.
 
+use foca_agent_api::responses::WARNING_HEADER;
 use foca_http::Body;
 use foca_runtime_tokio::{Handle, SeedStatus};
 use http::{HeaderValue, Response};
-
-use crate::control::request::WARNING_HEADER;
 
 /// Probe periods without a datagram after which the agent counts as cut off. Declaring all of its
 /// peers down can take minutes.

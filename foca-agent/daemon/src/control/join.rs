@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use foca_agent_api::address;
+use foca_agent_api::responses::{JoinResponse, JoinStatus, SeedReport};
+use foca_agent_os::error::Failure;
 use foca_http::{Body, Problem, json};
 use foca_runtime_tokio::limits::SEEDS_PER_ROUND_MAX;
 use foca_runtime_tokio::{Handle, NodeId, SeedStatus};
 use http::Response;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{info, warn};
@@ -16,8 +19,7 @@ use tracing::{info, warn};
 use crate::control::lifecycle::stopping;
 use crate::control::request::{bad_request, parse_body};
 use crate::metrics::JOINS_REFUSED;
-use crate::util::address;
-use crate::{Failure, srv};
+use crate::srv;
 
 /// How long a request waits for its seeds to respond, after it has contacted the last.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,27 +57,6 @@ struct JoinRequest {
     /// The seeds that the client is going to send next. They only count towards [`SEEDS_MAX`].
     #[serde(default)]
     later: Vec<String>,
-}
-
-#[derive(Deserialize, Serialize)]
-pub(crate) struct JoinResponse {
-    pub(crate) seeds: Vec<SeedReport>,
-}
-
-#[derive(Deserialize, Serialize)]
-pub(crate) struct SeedReport {
-    pub(crate) seed: String,
-    pub(crate) status: JoinStatus,
-}
-
-/// The outcome of contacting a seed.
-#[derive(Clone, Copy, Deserialize, PartialEq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum JoinStatus {
-    Joined,
-    Local,
-    Unresolved,
-    NoAnswer,
 }
 
 pub(crate) async fn post_join(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
@@ -173,7 +154,7 @@ fn check_count(handle: &Handle, seeds: &[String]) -> Result<(), Problem> {
 
 /// Checks that a node at address `own` can use the seed, and returns the seed in the canonical form
 /// that [`Handle::seeds`] uses.
-pub(crate) fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> {
+pub fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> {
     if text.starts_with(srv::PREFIX) {
         return srv::check("ADDR", text).map(|()| text.to_owned());
     }
@@ -206,8 +187,9 @@ fn status(known: &[(String, SeedStatus)], seed: &str) -> JoinStatus {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::alone;
+
     use super::*;
-    use crate::daemon::node::alone;
 
     #[tokio::test]
     async fn seeds_are_limited() {

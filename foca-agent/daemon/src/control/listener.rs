@@ -6,15 +6,15 @@
 use std::io;
 use std::time::Duration;
 
+use foca_agent_api::directory::Directory;
+use foca_agent_os::faults::{RaisedFault, raise};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::control::directory::Directory;
 use crate::control::socket::Socket;
-use crate::faults::{RaisedFault, raise};
-use crate::util::thread::unblock;
+use crate::unblock::unblock;
 
 /// Time without a new connection after which the listener checks that its socket file still exists.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -100,11 +100,11 @@ impl State {
 mod tests {
     use std::fs;
 
+    use foca_agent_api::directory::Directory;
     use foca_http::Listener as _;
     use tokio::task::spawn_blocking;
 
     use super::*;
-    use crate::control::directory::Directory;
 
     #[tokio::test(start_paused = true)]
     async fn removed_socket_is_restored_once_that_is_possible() {

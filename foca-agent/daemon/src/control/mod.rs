@@ -2,14 +2,12 @@
 //!
 //! Access is controlled by the permissions of the socket file.
 
-pub(crate) mod directory;
 pub(crate) mod election;
 pub(crate) mod events;
 mod isolation;
-pub(crate) mod join;
+pub mod join;
 mod lifecycle;
 mod listener;
-pub(crate) mod pid_link;
 mod query;
 pub(crate) mod request;
 mod routes;
@@ -19,23 +17,23 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use foca_agent_api::directory::Directory;
+use foca_agent_api::pid_link::PidLink;
+use foca_agent_api::responses::BODY_BYTES_MAX;
+use foca_agent_os::error::Failure;
+use foca_agent_os::faults::{RaisedFault, raise};
 use foca_http::{Limits, StatusService, serve};
+use listener::{CHECK_INTERVAL, Listener};
+use routes::Routes;
+use socket::Socket;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::Failure;
-use crate::cli::run_args::AgentOptions;
 use crate::context::Context;
-use crate::faults::{RaisedFault, raise};
-use crate::util::join_delay::JoinDelay;
-use crate::util::ready::Ready;
-use crate::util::thread::unblock;
-use directory::Directory;
-use listener::{CHECK_INTERVAL, Listener};
-use pid_link::PidLink;
-use routes::Routes;
-use socket::Socket;
-pub(crate) use socket::connect;
+use crate::join_delay::JoinDelay;
+use crate::options::run_args::AgentOptions;
+use crate::ready::Ready;
+use crate::unblock::unblock;
 
 /// The value of `--control` that disables the socket.
 const DISABLED: &str = "none";
@@ -43,7 +41,6 @@ const DISABLED: &str = "none";
 /// Maximum number of connections to the control socket. Even with 16 queries and 16 event streams
 /// open, 32 connections remain for short requests.
 const CONNECTIONS_MAX: usize = 64;
-pub(crate) const BODY_BYTES_MAX: usize = 65_536;
 
 /// A control socket that is not yet served.
 pub(crate) enum Control {

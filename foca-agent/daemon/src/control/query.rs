@@ -11,6 +11,11 @@ use std::time::Duration;
 
 use base64ct::{Base64, Encoding as _};
 use bytes::Bytes;
+use foca_agent_api::election::LEADING;
+use foca_agent_api::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
+use foca_agent_api::member_ref::MemberRef;
+use foca_agent_handlers::running::stderr::split_stderr;
+use foca_agent_handlers::spec::is_user_name;
 use foca_http::filter_check::{check_filters, explain_no_match};
 use foca_http::{Body, Filter, Problem};
 use foca_runtime_tokio::limits::{QUERY_BYTES_MAX, QUERY_TIME_MAX};
@@ -23,15 +28,10 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::cli::handler_spec::is_user_name;
 use crate::control::isolation::warn_if_isolated;
 use crate::control::request::{
     bad_request, check_name, decode_payload, parse_body, too_long, unknown_member,
 };
-use crate::election::LEADING;
-use crate::handlers::stderr::split_stderr;
-use crate::util::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
-use crate::util::member_ref::MemberRef;
 
 /// Maximum number of members that one query waits for at a time. This keeps all concurrent queries
 /// together below the runtime's limit on outgoing queries.
@@ -79,7 +79,7 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let lines = members.iter().flat_map(|member| common.line(member, None));
         Body::from(lines.collect::<Vec<_>>())
     } else {
-        let is_status = query.name == crate::peer_api::status::STATUS;
+        let is_status = query.name == foca_agent_api::status::STATUS;
         let responses = ResponseStream {
             job: Arc::new(Job {
                 handle: handle.clone(),
@@ -338,8 +338,9 @@ impl Outcome {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::alone;
+
     use super::*;
-    use crate::daemon::node::alone;
 
     #[test]
     fn patterns_of_a_request_share_one_limit() {

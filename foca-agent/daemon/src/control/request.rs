@@ -1,19 +1,15 @@
 //! Request parsing and error responses shared by the control routes.
 
 use base64ct::{Base64, Encoding as _};
+use foca_agent_handlers::spec::is_valid_name;
 use foca_http::Problem;
 use foca_runtime_tokio::limits::QUERY_NAME_BYTES_MAX;
 use http::StatusCode;
 use serde::Deserialize;
 
-use crate::cli::handler_spec::is_valid_name;
-
 pub(crate) fn bad_request(code: &'static str, problem: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, code, problem)
 }
-
-/// Name of the response header whose value the client prints as a warning.
-pub(crate) const WARNING_HEADER: &str = "foca-warning";
 
 /// Parses a JSON request body.
 pub(crate) fn parse_body<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {

@@ -6,6 +6,9 @@ use std::task::{self, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use foca_agent_api::election::{PASS_LEASE, POLL};
+use foca_agent_api::responses::WARNING_HEADER;
+use foca_agent_api::tag::{NAME, checked};
 use foca_http::{Body, Problem, StatusService, json};
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use tokio::time::timeout;
@@ -13,16 +16,16 @@ use tower_service::Service;
 use tracing::info;
 
 use crate::context::Context;
-use crate::control::election::{PASS_LEASE, POLL, post_lease, post_poll, post_step_down};
+use crate::control::election::{post_lease, post_poll, post_step_down};
 use crate::control::events::{post_event, post_forget};
 use crate::control::isolation::warn_if_isolated;
 use crate::control::join::post_join;
 use crate::control::lifecycle::{post_leave, post_reload};
 use crate::control::query::query;
-use crate::control::request::{WARNING_HEADER, bad_request, parse_body};
-use crate::election::{self, Election};
+use crate::control::request::{bad_request, parse_body};
+use crate::election::Election;
 use crate::persist::local_tags::LocalTags;
-use crate::tags::{NAME, Tags, checked, describe};
+use crate::tags::{Tags, describe};
 
 /// How long a tag update waits for the state file to be flushed. It must stay below the 30 s after
 /// which clients time out.
@@ -68,7 +71,7 @@ async fn set_tags(context: &Context, body: &[u8]) -> Result<Response<Body>, Prob
             .map_err(|problem| bad_request("bad_json", format!("{key:?} {problem}")))?;
         // Peers cannot tell which election the agent has joined, so it would block the other.
         if let Some(Election { name, .. }) = &context.election
-            && key == election::TAG
+            && key == foca_agent_api::election::TAG
             && !["", name].contains(&&*value)
         {
             let problem =

@@ -3,15 +3,14 @@
 use std::fs::{self, DirBuilder, Permissions};
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::io::{self, ErrorKind};
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{
     DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _,
 };
-use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use nix::sys::socket::{self, AddressFamily, SockFlag, SockType, UnixAddr};
+use foca_agent_api::connect::{PATH_BYTES_MAX, check_length, connect};
 
 /// File mode of the control socket, which grants access to the owner and the group.
 const MODE: u32 = 0o660;
@@ -19,9 +18,6 @@ const MODE: u32 = 0o660;
 /// Temporary file name of the socket in the private directory where it is created and given its
 /// permissions.
 const STAGING_NAME: &str = "s";
-
-/// Maximum length of a Unix socket path: the size of `sun_path` minus the terminating NUL.
-const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
 /// Timeout of the connection attempt that detects a stale socket. The attempt blocks only if the
 /// listener's backlog is full.
@@ -91,34 +87,6 @@ impl Drop for Socket {
     }
 }
 
-/// Connects to a Unix socket. `timeout` also becomes the write timeout of the stream.
-///
-/// If the listening process is stopped and its backlog is full, this returns
-/// [`ErrorKind::WouldBlock`], whereas [`UnixStream::connect`] would block forever.
-pub(crate) fn connect(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
-    check_length(path)?;
-    let fd = socket::socket(
-        AddressFamily::Unix,
-        SockType::Stream,
-        SockFlag::empty(),
-        None,
-    )?;
-    let stream = UnixStream::from(fd);
-    stream.set_write_timeout(Some(timeout))?;
-    socket::connect(stream.as_raw_fd(), &UnixAddr::new(path)?)?;
-    Ok(stream)
-}
-
-fn check_length(path: &Path) -> io::Result<()> {
-    match path.as_os_str().len() {
-        ..=PATH_BYTES_MAX => Ok(()),
-        length => Err(io::Error::other(format!(
-            "the path has {length} bytes, but a Unix socket allows {PATH_BYTES_MAX}; \
-             choose a shorter one"
-        ))),
-    }
-}
-
 /// Returns whether a socket exists at `path`. Fails if the path is too long, or if a file other
 /// than a socket exists there.
 fn is_socket(path: &Path) -> io::Result<bool> {
@@ -172,6 +140,10 @@ impl Drop for StagingDir {
 
 #[cfg(test)]
 mod tests {
+    use std::os::fd::AsRawFd as _;
+
+    use nix::sys::socket::{self, AddressFamily, SockFlag, SockType, UnixAddr};
+
     use super::*;
 
     #[test]

@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use foca_agent_os::error::Failure;
 use foca_http::StatusService;
 
-use crate::Failure;
-use crate::cli::run_args::AgentOptions;
 use crate::context::Context;
-use crate::util::ready::Ready;
+use crate::options::run_args::AgentOptions;
+use crate::ready::Ready;
 
 pub(crate) enum Control {}
 

@@ -7,11 +7,10 @@ use std::mem::take;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use foca_agent_os::mutex::lock;
 use foca_runtime_tokio::{Handle, NodeId, Query, QueryError};
 use serde::{Deserialize, Serialize};
 use tracing::info;
-
-use crate::util::mutex::lock;
 
 /// Name of the built-in query that reads an agent's clock, and can carry a lease.
 pub(crate) const LEASE_QUERY: &str = "_lease";
@@ -31,7 +30,7 @@ struct Clock {
 
 /// Clones share the inbox.
 #[derive(Clone)]
-pub(crate) struct LeaseExchange {
+pub struct LeaseExchange {
     /// The clock that this agent shares with its wrapper.
     clock: fn() -> Duration,
     inbox: Arc<Mutex<Inbox>>,
@@ -45,7 +44,8 @@ struct Inbox {
 }
 
 impl LeaseExchange {
-    pub(crate) fn new(clock: fn() -> Duration) -> Self {
+    /// Creates an exchange whose leases are timed by `clock`.
+    pub fn new(clock: fn() -> Duration) -> Self {
         let inbox = Arc::default();
         Self { clock, inbox }
     }
@@ -73,7 +73,8 @@ impl LeaseExchange {
             .map(drop)
     }
 
-    pub(crate) fn handle_query(&self, query: Query) {
+    /// Handles a query in which a peer offers or gives a lease.
+    pub fn handle_query(&self, query: Query) {
         let now = (self.clock)();
         if let Ok(Offer { confirmed_at }) = serde_json::from_slice(&query.payload) {
             let confirmed_at = Duration::from_millis(confirmed_at);
@@ -91,7 +92,7 @@ impl LeaseExchange {
     }
 
     /// Returns a received lease, to one caller only.
-    pub(crate) fn claim(&self) -> Option<Duration> {
+    pub fn claim(&self) -> Option<Duration> {
         let mut inbox = lock(&self.inbox);
         take(&mut inbox.is_unclaimed).then_some(inbox.latest)
     }

@@ -1,34 +1,27 @@
 //! The leader election of `--election`.
 
 #[cfg(unix)]
-pub(crate) mod lease_exchange;
+pub mod lease_exchange;
 pub(crate) mod standby_check;
 
 #[cfg(unix)]
 use std::time::Duration;
 
-use foca_runtime_tokio::text::sanitize;
+use foca_agent_api::election::{ElectionStatus, TAG};
+#[cfg(unix)]
+use foca_agent_api::member_names::name_or_addr;
+use foca_agent_api::member_ref::MemberRef;
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::{Handle, MemberView, Query};
-use serde::{Deserialize, Serialize};
 use tracing::info;
 
-use crate::Failure;
-use crate::cli::run_args::{AgentOptions, Quorum};
 #[cfg(unix)]
 use crate::election::lease_exchange::LeaseExchange;
+use crate::options::run_args::{AgentOptions, Quorum};
 use crate::tags::Tags;
-#[cfg(unix)]
-use crate::util::member_names::name_or_addr;
-use crate::util::member_ref::MemberRef;
-
-/// The tag that makes a member a candidate.
-pub(crate) const TAG: &str = "election";
-
-/// Name of the built-in query that asks an agent whether it leads.
-pub(crate) const LEADING: &str = "_leading";
 
 /// Adds the tag of the election `name`, if there is one, to the configured `tags`.
-pub(crate) fn with_tag(mut tags: Tags, name: Option<&str>) -> Result<Tags, Failure> {
+pub fn with_tag(mut tags: Tags, name: Option<&str>) -> Result<Tags, Failure> {
     if let Some(name) = name
         && let Some(other) = tags.insert(TAG.to_owned(), name.to_owned())
         && other != name
@@ -42,38 +35,17 @@ pub(crate) fn with_tag(mut tags: Tags, name: Option<&str>) -> Result<Tags, Failu
 
 /// The election that the agent has joined. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Election {
+pub struct Election {
     pub(crate) name: String,
     inner: foca_runtime_tokio::Election,
+    /// The leases that this agent passes on and receives for `standby`.
     #[cfg(unix)]
-    pub(crate) leases: LeaseExchange,
-}
-
-/// The field `election` of `/v1/info`.
-#[derive(Deserialize, Serialize)]
-pub(crate) struct ElectionStatus {
-    pub(crate) name: String,
-    /// The number of candidates that a leader needs now.
-    pub(crate) quorum: usize,
-    /// Whom this agent waits for, if it lacks a majority.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) waiting_for: Option<String>,
-    pub(crate) leader: Option<MemberRef>,
-    /// Whether this agent is the leader.
-    pub(crate) leading: bool,
-}
-
-impl ElectionStatus {
-    /// Returns whom the agent waits for as the end of a line, or nothing.
-    pub(crate) fn describe_wait(&self) -> String {
-        let wait = self.waiting_for.as_deref();
-        wait.map_or_else(String::new, |wait| format!("; {}", sanitize(wait)))
-    }
+    pub leases: LeaseExchange,
 }
 
 impl Election {
     /// Joins the election that `--election` names, if any.
-    pub(crate) fn join(handle: &Handle, options: &AgentOptions) -> Option<Self> {
+    pub fn join(handle: &Handle, options: &AgentOptions) -> Option<Self> {
         let name = options.election.clone()?;
         let quorum = options.quorum?;
         let wanted = name.clone();
@@ -85,13 +57,13 @@ impl Election {
                 Quorum::Majority => builder.majority(),
             },
             #[cfg(unix)]
-            leases: LeaseExchange::new(crate::util::time::uptime),
+            leases: LeaseExchange::new(foca_agent_os::time::uptime),
         })
     }
 
     /// Reads the election at each change, until the node stops. Only then does the runtime apply the
     /// filter to new members, and log a new leader.
-    pub(crate) async fn run(mut self) {
+    pub async fn run(mut self) {
         while self.inner.changed().await.is_ok() {}
     }
 
@@ -115,7 +87,7 @@ impl Election {
     }
 
     /// Passes the leadership to the next candidate. Returns whether this agent was the leader.
-    pub(crate) fn step_down(&self) -> bool {
+    pub fn step_down(&self) -> bool {
         let is_leading = self.inner.leadership().is_some();
         if is_leading {
             info!("stepping down, as requested through the control socket");
@@ -126,7 +98,7 @@ impl Election {
 
     /// Gives the lease of `standby` to one peer, and returns its name.
     #[cfg(unix)]
-    pub(crate) async fn pass_lease(
+    pub async fn pass_lease(
         &self,
         handle: &Handle,
         confirmed_at: Duration,
@@ -159,7 +131,8 @@ impl Election {
         first.or_else(|| rivals.into_iter().min_by_key(|it| it.id.generation()))
     }
 
-    pub(crate) fn status(&self) -> ElectionStatus {
+    /// Returns the state of the election, as the control socket reports it.
+    pub fn status(&self) -> ElectionStatus {
         let leader = self.inner.leader();
         ElectionStatus {
             name: self.name.clone(),

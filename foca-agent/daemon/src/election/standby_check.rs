@@ -3,6 +3,7 @@
 use std::env;
 use std::time::Duration;
 
+use foca_agent_api::reserved_names::WRAPPED_VAR;
 use foca_runtime_tokio::{Election, Handle, MemberView};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -10,9 +11,6 @@ use tokio::time::timeout;
 /// Name of the built-in query that asks a candidate whether it runs under `standby`. One that does
 /// not moves to the back of the line.
 pub(crate) const STANDBY: &str = "_standby";
-
-/// The environment variable that `standby` sets for its agent.
-pub(crate) const WRAPPED_VAR: &str = "FOCA_UNDER_STANDBY";
 
 /// The timeout of a query, and the time between two queries to one leader.
 const INTERVAL: Duration = Duration::from_secs(30);

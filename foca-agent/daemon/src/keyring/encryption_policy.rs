@@ -2,24 +2,20 @@
 
 use std::net::SocketAddr;
 
+use foca_agent_api::keys::cluster_tag;
+use foca_agent_api::secret_source::Source;
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::crypto::ClusterTag;
 use foca_runtime_tokio::error::StartError;
 use foca_runtime_tokio::{Handle, NodeConfig, Secret, check_unencrypted};
 use tracing::info;
 
-use crate::Failure;
-use crate::cli::run_args::{AgentOptions, Allowed};
 use crate::keyring::report::KeyReporter;
 use crate::keyring::rotation::Rotation;
-use crate::keyring::source::Source;
+use crate::options::run_args::{AgentOptions, Allowed};
 
-/// Returns the tag that identifies the named cluster in datagrams, or the default tag for an
-/// unnamed cluster.
-pub(crate) fn cluster_tag(name: Option<&str>) -> ClusterTag {
-    name.map_or(ClusterTag::DEFAULT, ClusterTag::from_name)
-}
-
-pub(crate) struct EncryptionPolicy {
+/// The source of the secret, and the plaintext that the agent allows.
+pub struct EncryptionPolicy {
     source: Option<Source>,
     allowed_plaintext: Option<Allowed>,
     cluster: ClusterTag,
@@ -27,7 +23,7 @@ pub(crate) struct EncryptionPolicy {
 
 impl EncryptionPolicy {
     /// Fails if an agent with these options, bound to `bound`, needs a secret and has none.
-    pub(crate) fn new(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
+    pub fn new(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
         let source = Source::find(options.secret_file.as_deref());
         if source.is_none() {
             check_without_secret(options, bound)?;
@@ -51,14 +47,15 @@ impl EncryptionPolicy {
     }
 
     /// Reads the secret, if there is one. May never complete, because the file can be a pipe.
-    pub(crate) async fn read(&self) -> Result<Option<Secret>, Failure> {
+    pub async fn read(&self) -> Result<Option<Secret>, Failure> {
         match &self.source {
             Some(source) => source.load(self.cluster).await.map(Some),
             None => Ok(None),
         }
     }
 
-    pub(crate) fn configure(&self, mut config: NodeConfig, secret: Option<Secret>) -> NodeConfig {
+    /// Applies the policy and the `secret` to the configuration of a node.
+    pub fn configure(&self, mut config: NodeConfig, secret: Option<Secret>) -> NodeConfig {
         if let Some(allowed) = self.allowed_plaintext {
             config = config.plaintext(allowed.into());
         }
@@ -70,7 +67,7 @@ impl EncryptionPolicy {
 
     /// Logs whether and how a started node encrypts its traffic. Returns the node's [`Rotation`],
     /// or `None` if it has no secret.
-    pub(crate) fn start(self, handle: &Handle) -> Option<Rotation> {
+    pub fn start(self, handle: &Handle) -> Option<Rotation> {
         let Some(source) = self.source else {
             info!("nothing is encrypted or authenticated");
             return None;

@@ -1,55 +1,14 @@
 //! The key IDs that an agent reports to its peers.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
+use foca_agent_api::keys::{Keys, PLAINTEXT, key_name};
+use foca_agent_os::mutex::lock;
 use foca_runtime_tokio::crypto::{KeyId, KeyUse};
 use foca_runtime_tokio::{Handle, State};
-use serde::{Deserialize, Serialize};
-
-use crate::util::mutex::lock;
-
-/// Name of the built-in query that an agent responds to with its [`Keys`].
-pub(crate) const KEYS: &str = "_keys";
-
-/// Name of the built-in query that the runtime responds to, with the `accepts` and `sends` of
-/// [`Keys`].
-pub(crate) const KEY_IDS: &str = "_key_ids";
-
-/// Error code of [`KEY_IDS`]: the member does not know its keys.
-pub(crate) const KEYS_UNKNOWN: u8 = 1;
-
-/// Error code of [`KEY_IDS`]: the response does not fit into one of the member's datagrams.
-pub(crate) const RESPONSE_TOO_LONG: u8 = 2;
-
-/// The word that key reports use in place of a key ID for unencrypted traffic.
-pub(crate) const PLAINTEXT: &str = "plaintext";
 
 /// Maximum length of each list of departed members in a report, so that it fits in a response.
 const DEPARTED_MAX: usize = 8;
-
-/// Formats a key ID, where `None` means unencrypted.
-pub(crate) fn key_name(id: Option<KeyId>) -> String {
-    id.map_or_else(|| PLAINTEXT.to_owned(), |id| id.to_string())
-}
-
-/// The response to a [`KEYS`] query.
-#[derive(Deserialize, Serialize)]
-pub(crate) struct Keys {
-    pub(crate) accepts: Vec<String>,
-    pub(crate) sends: String,
-    /// ID of the key that a reload most recently added or, if none was added, made the sending key.
-    /// It distinguishes step 1 of a rotation (new key accepted) from step 2 (new key used for
-    /// sending).
-    pub(crate) newest: Option<String>,
-    /// The first members that the agent lists as failed, because an agent that started after a
-    /// failure does not know of it. Applications do not send this.
-    #[serde(default)]
-    pub(crate) failed: Vec<SocketAddr>,
-    /// The first members that it lists as having left.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) left: Vec<SocketAddr>,
-}
 
 /// A builder of [`Keys`] responses, which remembers the newest key. Clones share that state.
 #[derive(Clone, Default)]

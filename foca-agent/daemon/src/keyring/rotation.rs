@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use foca_agent_api::secret_source::Source;
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::crypto::{ClusterTag, KeyId};
 use foca_runtime_tokio::{Handle, Secret};
 use tokio::time::{Instant, interval_at};
 use tracing::{info, warn};
 
-use crate::Failure;
-use crate::cli::run_args::Allowed;
 use crate::keyring::report::KeyReporter;
-use crate::keyring::source::Source;
+use crate::options::run_args::Allowed;
 
 /// Interval between log lines about datagrams that were unencrypted or used a secondary key.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
@@ -23,7 +23,7 @@ const REPORTS_PER_WARNING: u32 = 60;
 
 /// The state needed to reload the secret of a running node, including where the secret is read
 /// from.
-pub(crate) struct Rotation {
+pub struct Rotation {
     pub(crate) handle: Handle,
     pub(crate) source: Source,
     pub(crate) cluster: ClusterTag,

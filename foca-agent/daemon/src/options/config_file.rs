@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, value_parser};
+use foca_agent_os::error::Failure;
 use foca_runtime_tokio::read_text_file;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::Failure;
-use crate::cli::effective_settings::{self as settings, BIND, HANDLER, TAG};
+use crate::options::effective_settings::{self as settings, BIND, HANDLER, TAG};
 
 /// Size limit of a config file.
 const CONFIG_FILE_BYTES_MAX: u64 = 64 * 1_024;
@@ -522,11 +522,12 @@ fn line_and_column(text: &str, start: usize) -> (usize, usize) {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::test_input::Generator;
+
     use super::*;
-    use crate::cli::args::lenient;
-    use crate::cli::effective_settings::Settings;
+    use crate::options::effective_settings::Settings;
+    use crate::options::parse::lenient;
     use crate::tags::Tags;
-    use crate::util::test_input::Generator;
 
     /// Parses a config file with the given `run` arguments. Errors start with `LINE:COLUMN`.
     fn load(text: &str, line: &[&str]) -> Result<ConfigFile, String> {
@@ -634,8 +635,8 @@ mod tests {
     #[test]
     fn files_in_the_documentation_are_valid() {
         let pages = [
-            include_str!("../../../docs/AGENT.md"),
-            include_str!("../../../docs/DEPLOYING.md"),
+            include_str!("../../../../docs/AGENT.md"),
+            include_str!("../../../../docs/DEPLOYING.md"),
         ];
         for page in pages {
             let (_, rest) = page.split_once("```toml\n").expect("an example");

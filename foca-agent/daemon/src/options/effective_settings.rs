@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::{Map, Value};
 
-use crate::util::near_miss::{has_invisible, has_variable, second_tag};
+use crate::near_miss::{has_invisible, has_variable, second_tag};
 
 /// clap's IDs of the arguments that need special handling.
 pub(crate) const BIND_ADDR: &str = "bind_addr";

@@ -1,14 +1,9 @@
-//! Command-line and config file parsing.
+//! The options of `run`, from the command line and the config file.
 
-pub(crate) mod args;
-#[cfg(unix)]
-pub(crate) mod client_args;
 pub(crate) mod config_file;
 pub(crate) mod effective_settings;
-pub(crate) mod handler_spec;
-pub(crate) mod run_args;
-#[cfg(unix)]
-pub(crate) mod standby;
+pub mod parse;
+pub mod run_args;
 pub(crate) mod tuning;
 #[cfg(any(test, not(unix)))]
-pub(crate) mod unix_only;
+pub(crate) mod unix_options;

@@ -7,19 +7,20 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
+use foca_agent_api::member_names::parse_name;
+use foca_agent_api::tag::parse_tag;
+use foca_agent_handlers::spec::{Handler, parse_handler};
+use foca_agent_os::error::Failure;
+use foca_agent_os::logging::LogFormat;
+use foca_agent_os::time::parse_time;
 use foca_runtime_tokio::crypto::Plaintext;
 use foca_runtime_tokio::{Config, Transports};
 
-use crate::Failure;
-use crate::cli::config_file::ConfigFile;
-use crate::cli::effective_settings::{BIND_ADDR, Settings};
-use crate::cli::handler_spec::{Handler, parse_handler};
-use crate::cli::tuning::Tuning;
+use crate::options::config_file::ConfigFile;
+use crate::options::effective_settings::{BIND_ADDR, Settings};
+use crate::options::tuning::Tuning;
 #[cfg(not(unix))]
-use crate::cli::unix_only;
-use crate::tags::parse_tag;
-use crate::util::member_names::parse_name;
-use crate::util::time::parse_time;
+use crate::options::unix_options;
 
 /// How long departed members stay in the roster by default.
 pub(crate) const RETENTION_DEFAULT: Duration = Duration::from_secs(24 * 3_600);
@@ -56,8 +57,9 @@ Without a secret, the agent starts only on a loopback address.";
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-#[cfg_attr(not(unix), command(mut_args = unix_only::reject_option))]
-pub(crate) struct AgentOptions {
+#[cfg_attr(not(unix), command(mut_args = unix_options::reject_option))]
+#[expect(missing_docs, reason = "clap would show a doc comment as help")]
+pub struct AgentOptions {
     /// Address to bind, as IP or IP:PORT. The port defaults to 7946, and 0 picks a free one.
     /// `auto` is 127.0.0.1, or with -i the wildcard address of the same IP family. A loopback
     /// address in -i is bound itself.
@@ -84,38 +86,38 @@ pub(crate) struct AgentOptions {
     /// Cluster name. Datagrams from other clusters are dropped. This prevents accidental merges,
     /// but is not a security measure.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
-    pub(crate) cluster: Option<String>,
+    pub cluster: Option<String>,
 
     /// Timing profile for the network between the members. Use the same on all members.
     /// Retransmissions and the suspicion timeout scale with the cluster size.
     #[arg(long, value_enum, default_value_t)]
-    pub(crate) profile: Profile,
+    pub profile: Profile,
 
     /// The same as BIND_ADDR.
     #[arg(long, value_name = "ADDR", conflicts_with = BIND_ADDR)]
     pub(super) bind: Option<String>,
 
     #[command(flatten)]
-    pub(crate) tuning: Tuning,
+    pub tuning: Tuning,
 
     /// TOML config file. Its keys are the long option names. Command-line options take precedence.
     /// Reloaded by `foca-agent reload` or SIGHUP.
     #[arg(long, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
+    pub config: Option<PathBuf>,
 
     /// Validate the configuration, print the effective settings without the secret, and exit. No
     /// file is changed.
     #[arg(long)]
-    pub(crate) check: bool,
+    pub check: bool,
 
     /// Gossip transport: udp, tcp, udp,tcp or tcp,udp. The agent sends on the first and receives
     /// on all, with the same port number.
     #[arg(long, value_name = "LIST", default_value_t)]
-    pub(crate) transport: Transports,
+    pub transport: Transports,
 
     /// Log format.
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t)]
-    pub(crate) log: LogFormat,
+    pub log: LogFormat,
 
     /// Member name, which should be unique. Defaults to the `name` tag, then to the
     /// FOCA_DEFAULT_NAME environment variable.
@@ -136,23 +138,23 @@ pub(crate) struct AgentOptions {
 
     /// Tag to advertise to the cluster, such as zone=a. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_tag)]
-    pub(crate) tag: Vec<(String, String)>,
+    pub tag: Vec<(String, String)>,
 
     /// File with tags, one KEY=VALUE per line. Every line is public, except that FOCA_SECRET is
     /// omitted. Reloaded by `foca-agent reload` or SIGHUP.
     #[arg(long, value_name = "FILE")]
-    pub(crate) tags: Option<PathBuf>,
+    pub tags: Option<PathBuf>,
 
     /// Be a candidate in the leader election of this name, for `foca-agent lead` or `standby`.
     /// Needs --quorum. Publishes the tag election=NAME.
     #[arg(long, value_name = "NAME", value_parser = parse_name, requires = "quorum")]
-    pub(crate) election: Option<String>,
+    pub election: Option<String>,
 
     /// Number of candidates that the leader must reach, including itself. For a fixed fleet, use more
     /// than half of them, or each side of a partition can have a leader. If their number varies, use
     /// `majority`.
     #[arg(long, value_name = "N", requires = "election")]
-    pub(crate) quorum: Option<Quorum>,
+    pub quorum: Option<Quorum>,
 
     /// Write active members and their tags to this file as JSON. It is replaced atomically, at most
     /// once per second.
@@ -175,7 +177,7 @@ pub(crate) struct AgentOptions {
     /// Serve the read-only HTTP API and dashboard at this address, such as 127.0.0.1:7947. The port
     /// defaults to 7947, and :PORT listens on all interfaces.
     #[arg(long, value_name = "ADDR")]
-    pub(crate) http: Option<String>,
+    pub http: Option<String>,
 
     /// Clients that may read members, tags and events from --http. The others get only the health
     /// checks, metrics and scrape targets. Defaults to local.
@@ -192,7 +194,7 @@ pub(crate) struct AgentOptions {
     /// (for root), XDG_RUNTIME_DIR/foca or /tmp/foca-UID, or to agent-ADDR.sock if another agent
     /// uses that name.
     #[arg(long, value_name = "PATH")]
-    pub(crate) control: Option<PathBuf>,
+    pub control: Option<PathBuf>,
 
     /// Event handler, as in `serf agent -event-handler`. WHAT is a comma-separated list of
     /// member-join, -failed, -leave, -update, -reap, user:NAME (see `foca-agent event`) and
@@ -212,12 +214,12 @@ pub(crate) struct AgentOptions {
 
 impl AgentOptions {
     /// Returns the protocol configuration of the profile, with the tuning options applied.
-    pub(crate) fn protocol(&self) -> Config {
+    pub fn protocol(&self) -> Config {
         self.tuning.apply(&self.profile.config())
     }
 
     /// Returns the files that the agent reads.
-    pub(crate) const fn input_paths(&self) -> [Option<&PathBuf>; 3] {
+    pub const fn input_paths(&self) -> [Option<&PathBuf>; 3] {
         [
             self.config.as_ref(),
             self.tags.as_ref(),
@@ -226,7 +228,7 @@ impl AgentOptions {
     }
 
     /// Returns the files that the agent writes.
-    pub(crate) const fn output_paths(&self) -> [Option<&PathBuf>; 3] {
+    pub const fn output_paths(&self) -> [Option<&PathBuf>; 3] {
         [
             self.state.as_ref(),
             self.filename.as_ref(),
@@ -245,7 +247,7 @@ impl AgentOptions {
     }
 
     /// Adds the config file's path to `failure` if a value in that file caused it.
-    pub(crate) fn locate(&self, failure: Failure) -> Failure {
+    pub fn locate(&self, failure: Failure) -> Failure {
         match &self.file {
             Some(file) => file.locate(failure),
             None => failure,
@@ -255,7 +257,7 @@ impl AgentOptions {
 
 /// Protocol timing presets for common networks.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, ValueEnum)]
-pub(crate) enum Profile {
+pub enum Profile {
     /// One data centre: one probe per second.
     #[default]
     Lan,
@@ -279,15 +281,6 @@ impl Profile {
     }
 }
 
-/// Format of log lines.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, ValueEnum)]
-pub(crate) enum LogFormat {
-    #[default]
-    Text,
-    /// One JSON object per line.
-    Json,
-}
-
 /// Policy for unencrypted datagrams.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum Allowed {
@@ -308,8 +301,10 @@ impl From<Allowed> for Plaintext {
 
 /// The value of `--quorum`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Quorum {
+pub enum Quorum {
+    /// A number of candidates.
     Fixed(NonZeroUsize),
+    /// More than half of them, however many there are.
     Majority,
 }
 
@@ -350,7 +345,7 @@ mod tests {
     use clap::{Command, FromArgMatches as _};
 
     use super::*;
-    use crate::cli::unix_only::reject_option;
+    use crate::options::unix_options::reject_option;
 
     fn run_options(arguments: &[&str]) -> AgentOptions {
         let run = AgentOptions::augment_args(Command::new("run").no_binary_name(true));

@@ -4,9 +4,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use clap::Args;
+use foca_agent_os::time::parse_time;
 use foca_runtime_tokio::Config;
-
-use crate::util::time::parse_time;
 
 /// Valid values of `--datagram-size`, in bytes. The minimum still holds the largest query response,
 /// even with encryption and IPv6 addresses. The maximum is about the size of a jumbo frame.
@@ -21,13 +20,13 @@ const PROBE_INTERVALS: RangeInclusive<Duration> =
 const PAUSE_TOLERANCE_MAX: Duration = Duration::from_secs(3_600);
 
 #[derive(Args, Clone, Debug, Default)]
-pub(crate) struct Tuning {
+pub struct Tuning {
     /// Extra time for which a silent member stays suspect before it is declared down, such as 10s,
     /// to survive garbage collection or VM migration. Delays the detection of a failed host, but
     /// not that of a crashed process if ICMP errors arrive. The lowest value in the cluster
     /// decides. Defaults to 3s, or 0s with --profile wan or local, and for standby with lan.
     #[arg(long, value_name = "TIME", value_parser = parse_pause_tolerance)]
-    pub(crate) pause_tolerance: Option<Duration>,
+    pub pause_tolerance: Option<Duration>,
 
     /// Time between probes, from 100ms to 1m. The failure detector's timeouts scale with it. Use
     /// the same on all members. Defaults to that of --profile.
@@ -81,15 +80,12 @@ mod tests {
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
 
     use super::*;
-    use crate::cli::args::{Action, Arguments};
+    use crate::options::run_args::AgentOptions;
 
     fn parse(options: &str) -> Result<Config, String> {
         let line = format!("foca-agent run 127.0.0.1:0 {options}");
-        let arguments =
-            Arguments::parse_with_config(line.split_whitespace().map(Into::into).collect());
-        let Action::Run(options) = arguments.map_err(|error| error.to_string())?.action else {
-            panic!("expected the run command");
-        };
+        let options = AgentOptions::parse(line.split_whitespace().map(Into::into).collect());
+        let options = options.map_err(|error| error.to_string())?;
         Ok(options.protocol())
     }
 

@@ -3,6 +3,10 @@
 
 use std::time::Duration;
 
+use foca_agent_api::election::LEADING;
+use foca_agent_api::keys::KEYS;
+use foca_agent_api::reserved_names::RESERVED_PREFIX;
+use foca_agent_api::status::{ActiveTuning, STATUS, Status};
 use foca_runtime_tokio::limits::EVENTS_MAX;
 use foca_runtime_tokio::metadata::{AnyEvent, NamedEvent, UserEvents};
 use foca_runtime_tokio::{Handle, NodeId, Queries, Query};
@@ -10,14 +14,12 @@ use serde_json::json;
 use tokio::time::Instant;
 use tracing::warn;
 
+use crate::election::Election;
 #[cfg(unix)]
 use crate::election::lease_exchange::LEASE_QUERY;
 use crate::election::standby_check::STANDBY;
-use crate::election::{Election, LEADING};
-use crate::keyring::report::{KEYS, KeyReporter};
+use crate::keyring::report::KeyReporter;
 use crate::peer_api::forget::forget;
-use crate::peer_api::status::{ActiveTuning, STATUS, Status};
-use crate::util::reserved_names::RESERVED_PREFIX;
 
 /// How long a status response is cached, because building one visits every member.
 const STATUS_TTL: Duration = Duration::from_millis(200);
@@ -129,13 +131,12 @@ impl Dispatcher {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::{alone, with_timeout};
     use foca_runtime_support::log::Log;
     use foca_runtime_tokio::QueryError;
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
-    use crate::daemon::node::alone;
-    use crate::util::tasks::with_timeout;
 
     #[tokio::test]
     async fn missed_events_are_logged() {

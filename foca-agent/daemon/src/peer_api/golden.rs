@@ -3,19 +3,19 @@
 use std::cell::Cell;
 use std::time::{Duration, SystemTime};
 
+use foca_agent_api::forget::member_events;
+use foca_agent_api::keys::{KEY_IDS, KEYS, Keys, key_name};
+use foca_agent_api::status::{STATUS, Status};
+use foca_agent_support::{alone, started, with_timeout};
 use foca_runtime_tokio::NodeId;
 use foca_runtime_tokio::metadata::NamedEvent;
 
-use crate::daemon::node::{alone, started};
 use crate::election::lease_exchange::{LEASE_QUERY, LeaseExchange};
-use crate::keyring::report::{KEY_IDS, KEYS, Keys, key_name};
-use crate::peer_api::forget::{forget, member_events};
-use crate::peer_api::status::{STATUS, Status};
-use crate::util::tasks::with_timeout;
+use crate::peer_api::forget::forget;
 
 /// Returns the example for a query or event.
 fn example(name: &str) -> &'static str {
-    let mut lines = include_str!("../../../docs/PROTOCOL.md").lines();
+    let mut lines = include_str!("../../../../docs/PROTOCOL.md").lines();
     let text = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     text.expect(name).trim()
 }
@@ -57,7 +57,7 @@ async fn forget_sends_the_documented_events() {
     let events = ["_forget_members", "_forget"].map(|name| NamedEvent::new(name, example(name)));
     assert!(handle.remember(&id, SystemTime::now(), [("name", "db2")]));
     assert_eq!(member_events(&departed()), events[..1]);
-    assert_eq!(crate::peer_api::forget::address_event(&id), events[1]);
+    assert_eq!(foca_agent_api::forget::address_event(&id), events[1]);
 
     forget(&handle, &events[0], &handle.identity());
     assert_eq!(departed(), []);

@@ -8,4 +8,3 @@ pub(crate) mod dispatcher;
 pub(crate) mod forget;
 #[cfg(all(test, unix))]
 mod golden;
-pub(crate) mod status;

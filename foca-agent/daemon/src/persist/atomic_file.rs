@@ -6,7 +6,7 @@ use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
-use crate::util::file::close;
+use foca_agent_os::file::close;
 
 /// Suffix of temporary files.
 const TEMPORARY: &str = ".tmp";

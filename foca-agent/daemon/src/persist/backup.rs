@@ -9,12 +9,12 @@ use std::io::{self, BufReader, ErrorKind, Read as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use foca_agent_os::file::{create_private, sync_and_close};
 use foca_runtime_tokio::read_text_file;
 use tracing::warn;
 
 use crate::persist::atomic_file::{AtomicFile, keep_owner};
 use crate::persist::members_json;
-use crate::util::file::{create_private, sync_and_close};
 
 /// Size limit of a list of addresses, which is enough for 300,000 members.
 const ADDRESSES_BYTES_MAX: u64 = 16 * 1_024 * 1_024;

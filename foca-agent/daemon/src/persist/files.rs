@@ -5,18 +5,18 @@ use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 use std::{fmt, fs, io};
 
+use foca_agent_os::error::Failure;
+use foca_agent_os::tasks::Tasks;
 use foca_runtime_tokio::{Handle, NodeId, View};
 use tokio::time::sleep;
 
-use crate::Failure;
-use crate::cli::run_args::AgentOptions;
+use crate::options::run_args::AgentOptions;
 use crate::persist::atomic_file::AtomicFile;
 use crate::persist::backup::{back_up_foreign, read_addresses, report_foreign};
 use crate::persist::local_tags::LocalTags;
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
 use crate::persist::writer::{FirstWrite, Kind, Writer, WriterTask};
-use crate::util::tasks::Tasks;
 
 /// Minimum interval between writes of the `--filename` file, which lists the members' addresses.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -25,7 +25,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// They are created before joining the cluster, so that peers never see an agent that then fails to
 /// start.
-pub(crate) struct Files {
+pub struct Files {
     members: Option<(AtomicFile, FirstWrite)>,
     json: Option<(AtomicFile, FirstWrite)>,
     state: Option<AtomicFile>,
@@ -35,7 +35,8 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    pub(crate) fn create(
+    /// Prepares the files that the options name, and fails if one cannot be written.
+    pub fn create(
         options: &AgentOptions,
         addr: SocketAddr,
         state: &State,
@@ -250,12 +251,10 @@ fn canonical_path(path: &Path) -> PathBuf {
 #[cfg(all(test, unix))]
 mod tests {
 
-    use clap::Parser as _;
+    use foca_agent_support::alone;
     use tokio::time::{Instant, sleep};
 
     use super::*;
-    use crate::cli::args::{Action, Arguments};
-    use crate::daemon::node::alone;
     use crate::persist::local_tags::Layers;
 
     #[test]
@@ -274,9 +273,7 @@ mod tests {
         let path = temporary.path().join("state");
         let line = ["foca-agent", "run", "127.0.0.1:0", "--state"].map(Into::into);
         let line = line.into_iter().chain([path.clone().into_os_string()]);
-        let Action::Run(options) = Arguments::try_parse_from(line).expect("valid").action else {
-            panic!("expected the run command");
-        };
+        let options = AgentOptions::parse(line.collect()).expect("valid");
         let handle = alone();
         let addr = handle.identity().socket_addr();
         let files =

@@ -2,24 +2,25 @@
 
 use std::sync::{Arc, Mutex};
 
+use foca_agent_os::mutex::lock;
 use foca_runtime_tokio::Handle;
 use foca_runtime_tokio::error::MetaError;
 
 use crate::persist::writer::Writer;
 use crate::tags::Tags;
-use crate::util::mutex::lock;
 
 /// The local node's tags. Clones share them.
 #[derive(Clone)]
-pub(crate) struct LocalTags {
+pub struct LocalTags {
     handle: Handle,
     layers: Arc<Mutex<Layers>>,
     /// The writer of the state file, which persists the overrides.
     pub(crate) state: Option<Writer>,
 }
 
+/// The configured tags, and the overrides on top of them.
 #[derive(Clone, Default)]
-pub(crate) struct Layers {
+pub struct Layers {
     pub(crate) configured: Tags,
     /// Tags set through the control socket. An empty value hides the configured tag with the same
     /// key.
@@ -28,7 +29,7 @@ pub(crate) struct Layers {
 
 impl LocalTags {
     /// Creates the tag state of a node that was started with the tags in `layers`.
-    pub(crate) fn new(handle: &Handle, layers: Layers) -> Self {
+    pub fn new(handle: &Handle, layers: Layers) -> Self {
         Self {
             handle: handle.clone(),
             layers: Arc::new(Mutex::new(layers)),
@@ -89,7 +90,7 @@ impl Layers {
     }
 
     /// Returns the tags that peers see.
-    pub(crate) fn merged(&self) -> Tags {
+    pub fn merged(&self) -> Tags {
         let mut tags = self.configured.clone();
         for (key, value) in &self.overrides {
             if value.is_empty() {
@@ -109,8 +110,9 @@ fn value_of<'a>(tags: &'a Tags, key: &str) -> &'a str {
 
 #[cfg(all(test, unix))]
 mod tests {
+    use foca_agent_support::alone;
+
     use super::*;
-    use crate::daemon::node::alone;
 
     #[tokio::test]
     async fn setting_the_configured_value_clears_the_override() {

@@ -54,9 +54,9 @@ pub(crate) fn contents(handle: &Handle) -> String {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::{alone, with_timeout};
+
     use super::*;
-    use crate::daemon::node::alone;
-    use crate::util::tasks::with_timeout;
 
     #[tokio::test]
     async fn control_characters_in_tags_are_replaced() {

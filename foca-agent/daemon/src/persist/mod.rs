@@ -2,10 +2,10 @@
 
 pub(crate) mod atomic_file;
 mod backup;
-pub(crate) mod files;
+pub mod files;
 mod lazy_json;
-pub(crate) mod local_tags;
+pub mod local_tags;
 pub(crate) mod members_json;
 pub(crate) mod snapshot;
-pub(crate) mod snapshot_load;
+pub mod snapshot_load;
 pub(crate) mod writer;

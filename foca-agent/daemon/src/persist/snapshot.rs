@@ -8,14 +8,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use foca_agent_api::tag::NAME;
+use foca_agent_os::time::{UNIX_SECONDS_MAX, unix_seconds};
 use foca_runtime_tokio::{Handle, MemberView, NodeId, State as MemberState, View};
 use serde::{Deserialize, Serialize};
 
-use crate::cli::run_args::RETENTION_DEFAULT;
 use crate::metrics::{STATE_MEMBERS_OMITTED, STATE_TAGS_OMITTED};
+use crate::options::run_args::RETENTION_DEFAULT;
 use crate::persist::local_tags::Layers;
-use crate::tags::{NAME, Tags};
-use crate::util::time::{UNIX_SECONDS_MAX, unix_seconds};
+use crate::tags::Tags;
 
 /// Minimum interval between writes of the state file that are caused by membership changes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
@@ -35,7 +36,7 @@ const TAG_OVERHEAD_BYTES: usize = 6;
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
-pub(crate) struct State {
+pub struct State {
     /// Addresses of the peers through which the agent rejoins after a restart.
     members: Vec<SocketAddr>,
     /// The most recently failed members, so that alerts about them outlast a restart.
@@ -63,7 +64,7 @@ pub(crate) struct State {
 /// The identity of the agent that a state file belongs to. It excludes the agent's address, because
 /// a rescheduled pod gets a new one.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Owner {
+pub struct Owner {
     pub(crate) cluster: Option<String>,
     pub(crate) name: Option<String>,
 }
@@ -210,7 +211,7 @@ impl State {
     }
 
     /// Returns the saved peers of the same address family as `bound`.
-    pub(crate) fn seeds(&self, bound: SocketAddr) -> Vec<SocketAddr> {
+    pub fn seeds(&self, bound: SocketAddr) -> Vec<SocketAddr> {
         let mut seeds = self.members.clone();
         // Once one peer has returned after an outage, `members` lacks those that are still expected.
         let expected = self.active.iter().map(|peer| peer.addr);
@@ -220,7 +221,7 @@ impl State {
     }
 
     /// Makes a newly started node expect the saved active members, and list the departed ones.
-    pub(crate) fn restore(self, handle: &Handle) {
+    pub fn restore(self, handle: &Handle) {
         for down in self.down {
             let id = NodeId::new(down.addr, down.generation);
             handle.remember(&id, down.since(), down.tags);
@@ -321,8 +322,9 @@ impl Departed {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::{alone, started};
+
     use super::*;
-    use crate::daemon::node::{alone, started};
 
     fn owner(cluster: Option<&str>, name: Option<&str>) -> Owner {
         Owner {

@@ -5,17 +5,18 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use foca_agent_api::tag::{NAME, checked};
+use foca_agent_os::error::Failure;
+use foca_agent_os::file::{create_private, sync_and_close};
 use foca_runtime_tokio::limits::VALUE_BYTES_MAX;
 use foca_runtime_tokio::read_text_file;
 use serde::Deserialize as _;
 use serde::de::{IgnoredAny, IntoDeserializer as _};
 use tracing::warn;
 
-use crate::Failure;
 use crate::persist::lazy_json::Object;
 use crate::persist::snapshot::{Owner, State};
-use crate::tags::{NAME, Tags, checked};
-use crate::util::file::{create_private, sync_and_close};
+use crate::tags::Tags;
 
 /// Size limit of a state file. The largest valid file takes 31.5 MiB: this agent and each of 64
 /// failed members can have 64 KiB of tags, each of 64 active ones 16 KiB, and each of 64 that have
@@ -32,9 +33,10 @@ const WRONG_PATH: &str = "give --state a path of its own, or delete the file";
 
 /// The action to take if the state file is damaged.
 #[derive(Clone, Copy)]
-pub(crate) enum OnDamage {
+pub enum OnDamage {
     /// Copy the damaged file to `FILE.damaged`.
     SetAside,
+    /// Only warn, and change no file.
     Report,
 }
 
@@ -188,11 +190,11 @@ fn back_up(path: &Path, backup: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::test_input::Generator;
     use foca_core_support::counting::{Counting, measure};
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::util::test_input::Generator;
 
     #[global_allocator]
     static ALLOCATOR: Counting = Counting;

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
+use foca_agent_os::counter::Counter;
+use foca_agent_os::faults::{RaisedFault, raise};
+use foca_agent_os::tasks::Tasks;
 use foca_runtime_tokio::Handle;
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
-use crate::faults::{RaisedFault, raise};
-use crate::metrics::{Counter, FILE_WRITES_DELAYED};
+use crate::metrics::FILE_WRITES_DELAYED;
 use crate::persist::atomic_file::AtomicFile;
-use crate::util::ready::{FILES_TIME_MAX, Ready};
-use crate::util::tasks::Tasks;
-use crate::util::thread::unblock;
+use crate::ready::{FILES_TIME_MAX, Ready};
+use crate::unblock::unblock;
 
 /// Interval between checks that a written file has not been removed or truncated. Failed writes are
 /// retried at the same interval.
@@ -301,8 +302,9 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use tokio::time::{Instant, pause};
+
+    use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn only_a_hung_member_file_delays_readiness_and_only_briefly() {
@@ -315,7 +317,7 @@ mod tests {
             let writer = Writer::new(kind, file, Duration::ZERO, String::new);
             let _hung_write = writer.inner.lock().await;
             let writers = [(); 2].map(|()| WriterTask(writer.clone(), oneshot::channel().1));
-            let (handle, mut tasks) = (crate::daemon::node::alone(), Tasks::default());
+            let (handle, mut tasks) = (foca_agent_support::alone(), Tasks::default());
 
             let start = Instant::now();
             let mut ready = write_when_ready(&writers, &handle, &mut tasks);
@@ -456,7 +458,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn stalled_disk_is_a_fault_until_it_responds() {
         let has_fault = || {
-            let faults = crate::faults::current();
+            let faults = foca_agent_os::faults::current();
             faults
                 .iter()
                 .any(|fault| fault.message.ends_with("does not respond"))

@@ -10,13 +10,13 @@ use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use foca_agent_os::error::Failure;
+use foca_agent_os::mutex::lock;
 use foca_runtime_tokio::limits::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
 use tracing::warn;
 
-use crate::Failure;
 use crate::metrics::SRV_TARGETS_SKIPPED;
 use crate::srv::client::{Client, Record};
-use crate::util::mutex::lock;
 
 /// The prefix that marks a seed as an SRV name, as in Thanos and Loki.
 pub(crate) const PREFIX: &str = "dnssrv+";

@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 use foca_runtime_tokio::{MemberView, RosterChange};
 
-use crate::cli::handler_spec::{FAILED, Handler, JOIN, LEAVE, MEMBER_EVENTS, REAP, UPDATE};
-use crate::handlers::member_changes::{MemberTracker, key};
+use crate::running::member_changes::{MemberTracker, key};
+use crate::spec::{FAILED, Handler, JOIN, LEAVE, MEMBER_EVENTS, REAP, UPDATE};
 
 /// Number of waiting lines at which the backlog is full.
 const WAITING_LINES_MAX: usize = 100_000;

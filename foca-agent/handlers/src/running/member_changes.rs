@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use foca_runtime_tokio::{ChangeKind, MemberView, RosterChange, State};
 
-use crate::cli::handler_spec::{FAILED, Handler, JOIN, LEAVE, REAP, UPDATE};
+use crate::spec::{FAILED, Handler, JOIN, LEAVE, REAP, UPDATE};
 
 /// A change of the members as handlers see them.
 pub(crate) enum MemberChange {

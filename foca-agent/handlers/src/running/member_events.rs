@@ -6,14 +6,14 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use foca_agent_api::member_names::{few, name_or_addr};
 use foca_runtime_tokio::{Update, Updates};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
-use crate::handlers::backlog::Backlog;
-use crate::handlers::runner::Runner;
-use crate::handlers::serf_format::line;
-use crate::util::member_names::{few, name_or_addr};
+use crate::running::backlog::Backlog;
+use crate::running::runner::Runner;
+use crate::running::serf_format::line;
 
 /// Time per cluster member that is added to the minimum interval between batches of handler runs.
 /// The interval grows with the cluster because changes become more frequent, and starting a process
@@ -152,14 +152,14 @@ fn batch_interval(members: usize) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use foca_agent_support::{alone, started};
     use foca_runtime_support::log::Log;
     use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
 
     use super::*;
-    use crate::cli::handler_spec::parse_handler;
-    use crate::daemon::node::{alone, started};
-    use crate::handlers::metrics::metrics;
-    use crate::handlers::simulation::succeeded;
+    use crate::running::metrics::metrics;
+    use crate::running::simulation::succeeded;
+    use crate::spec::parse_handler;
 
     #[test]
     fn only_large_clusters_wait_between_batches() {

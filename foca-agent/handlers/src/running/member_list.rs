@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
+use foca_agent_api::member_names::few;
+use foca_agent_os::faults::raise;
 use foca_http::member_list;
 use foca_runtime_tokio::Updates;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 
-use crate::cli::handler_spec::{Handler, MEMBERS};
-use crate::faults::raise;
-use crate::handlers::runner::Runner;
-use crate::util::member_names::few;
+use crate::running::runner::Runner;
+use crate::spec::{Handler, MEMBERS};
 
 /// How long the member list must be unchanged before the command runs.
 const DEBOUNCE: Duration = Duration::from_secs(1);
@@ -132,12 +132,11 @@ mod tests {
     use std::fs;
     use std::net::UdpSocket;
 
+    use foca_agent_support::{alone, started, with_timeout};
     use foca_runtime_tokio::Handle;
 
     use super::*;
-    use crate::cli::handler_spec::parse_handler;
-    use crate::daemon::node::{alone, started};
-    use crate::util::tasks::with_timeout;
+    use crate::spec::parse_handler;
 
     #[test]
     fn backoff_doubles_up_to_the_limit() {

@@ -3,13 +3,13 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use foca_agent_os::mutex::lock;
+use foca_agent_os::time::now;
 use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
 use serde::Serialize;
 
-use crate::cli::handler_spec::Handler;
-use crate::handlers::process::Outcome;
-use crate::util::mutex::lock;
-use crate::util::time::now;
+use crate::running::process::Outcome;
+use crate::spec::Handler;
 
 #[derive(Default)]
 pub(crate) struct Counters(Mutex<Inner>);
@@ -30,7 +30,7 @@ struct Inner {
 
 /// A handler's entry in `/v1/info`.
 #[derive(Serialize)]
-pub(crate) struct HandlerInfo {
+pub struct HandlerInfo {
     /// The handler's position in the configuration, starting at 1.
     number: usize,
     on: String,

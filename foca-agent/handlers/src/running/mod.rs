@@ -1,4 +1,4 @@
-//! Event handlers: shell commands that run on membership changes, user events and queries.
+//! The queues and processes of the handlers of a running agent.
 
 mod backlog;
 mod member_changes;
@@ -10,24 +10,24 @@ mod runner;
 mod serf_format;
 #[cfg(test)]
 mod simulation;
-pub(crate) mod stderr;
+pub mod stderr;
 mod user_events;
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_runtime_tokio::Handle;
-use tokio::time::Instant;
-
-use crate::context::Context;
-use crate::peer_api::dispatcher::Dispatcher;
-use crate::util::tasks::Tasks;
+use foca_agent_os::tasks::Tasks;
+use foca_runtime_tokio::metadata::NamedEvent;
+use foca_runtime_tokio::{Handle, NodeId, Query};
 use member_events::MemberQueue;
-pub(crate) use metrics::HandlerInfo;
+pub use metrics::HandlerInfo;
 use metrics::metrics;
 use runner::Runner;
+use tokio::time::Instant;
 use user_events::UserQueue;
+
+use crate::spec::Handler;
 
 /// Time for which the handlers may still run once the node has stopped. Together with the leave,
 /// that is less than the ten seconds which Docker and `standby` allow.
@@ -35,27 +35,25 @@ const STOP_TIME: Duration = Duration::from_secs(6);
 
 /// The running handlers of an agent. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct Handlers {
+pub struct Handlers {
     runners: Arc<[Arc<Runner>]>,
 }
 
 impl Handlers {
-    /// Starts the handlers, and passes them the user events and queries of `dispatcher`.
+    /// Starts the handlers, and returns the inbox for their user events and queries. If peers are
+    /// unauthenticated, a handler without `on` gets only membership changes.
     ///
     /// The tasks that [`finish`](Self::finish) waits for go into `queues`.
-    pub(crate) fn spawn(
-        context: &Context,
+    pub fn spawn(
+        handle: &Handle,
+        handlers: &[Handler],
+        is_unauthenticated: bool,
         socket: Option<&Path>,
-        dispatcher: Dispatcher,
         tasks: &mut Tasks,
         queues: &mut Tasks,
-    ) -> Self {
-        let Context {
-            options, handle, ..
-        } = context;
-        let is_unauthenticated = !context.has_secret && options.plaintext.is_none();
+    ) -> (Self, Inbox) {
         let mut runners = Vec::new();
-        for mut handler in options.handler.iter().cloned() {
+        for mut handler in handlers.iter().cloned() {
             if is_unauthenticated {
                 handler = handler.restrict_to_member_events();
             }
@@ -71,14 +69,8 @@ impl Handlers {
             runners: runners.as_slice().into(),
         };
 
-        // The dispatcher returns when the node stops, which closes the queue.
         let queue = handlers.spawn_queues(handle, queues);
-        tasks.spawn(async move {
-            let on_query = |query| user_events::dispatch_query(&runners, query);
-            let on_event = |from, time, event| queue.push(&runners, from, time, &event);
-            dispatcher.run(on_query, on_event).await;
-        });
-        handlers
+        (handlers, Inbox { runners, queue })
     }
 
     /// Spawns one task for all membership changes, and one for all user events.
@@ -94,7 +86,7 @@ impl Handlers {
     }
 
     /// Lets the handlers continue for up to [`STOP_TIME`]. Call this after the node has stopped.
-    pub(crate) async fn finish(&self, queues: &mut Tasks) {
+    pub async fn finish(&self, queues: &mut Tasks) {
         let deadline = Instant::now() + STOP_TIME;
         for runner in self.runners.iter() {
             runner.stop(deadline);
@@ -109,7 +101,7 @@ impl Handlers {
 
     /// Returns the entries for `/v1/info`. Command lines may contain passwords, so they are
     /// optional.
-    pub(crate) fn info(&self, shows_commands: bool) -> Vec<HandlerInfo> {
+    pub fn info(&self, shows_commands: bool) -> Vec<HandlerInfo> {
         (1..)
             .zip(self.runners.iter())
             .map(|(number, runner)| {
@@ -120,7 +112,25 @@ impl Handlers {
     }
 
     /// Renders the handlers' counters in the Prometheus text format.
-    pub(crate) fn metrics(&self) -> String {
+    pub fn metrics(&self) -> String {
         metrics(self.runners.iter().map(|it| (&it.handler, &it.counters)))
+    }
+}
+
+/// Takes user events and queries. Dropping it closes the queue of events.
+pub struct Inbox {
+    runners: Vec<Arc<Runner>>,
+    queue: UserQueue,
+}
+
+impl Inbox {
+    /// Runs the handler of a query, or declines it if there is none.
+    pub fn on_query(&self, query: Query) {
+        user_events::dispatch_query(&self.runners, query);
+    }
+
+    /// Queues a user event for its handlers. `time` is its Lamport time.
+    pub fn on_event(&self, from: NodeId, time: u32, event: &NamedEvent) {
+        self.queue.push(&self.runners, from, time, event);
     }
 }

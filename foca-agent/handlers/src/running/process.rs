@@ -9,6 +9,8 @@ use std::task::Poll;
 use std::time::Duration;
 use std::{env, io};
 
+use foca_agent_os::process::group::{Group, POLL_INTERVAL, Stop as _};
+use foca_agent_os::process::launch::exit_code;
 use foca_http::Body;
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use http_body::Body as _;
@@ -18,9 +20,6 @@ use tokio::process::{Child, ChildStdin};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
-
-use crate::process::group::{Group, POLL_INTERVAL, Stop as _};
-use crate::process::launch::exit_code;
 
 /// Time that a timed-out command gets to exit after SIGTERM, before it is sent SIGKILL.
 const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
@@ -232,11 +231,11 @@ mod tests {
     use std::io::{Read as _, Write as _};
     use std::time::Instant;
 
+    use foca_agent_support::with_timeout;
     use tokio::task::spawn_blocking;
     use tokio::time::{advance, pause, resume};
 
     use super::*;
-    use crate::util::tasks::with_timeout;
 
     static NEVER: Notify = Notify::const_new();
 

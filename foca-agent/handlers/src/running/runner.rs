@@ -7,6 +7,9 @@ use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use foca_agent_api::member_names::name_or_addr;
+use foca_agent_api::reserved_names::WRAPPED_VAR;
+use foca_agent_os::mutex::lock;
 use foca_http::Body;
 use foca_runtime_tokio::limits::EVENTS_MAX;
 use foca_runtime_tokio::text::sanitize;
@@ -15,12 +18,9 @@ use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 use tracing::{debug, warn};
 
-use crate::cli::handler_spec::Handler;
-use crate::election::standby_check::WRAPPED_VAR;
-use crate::handlers::metrics::Counters;
-use crate::handlers::process::{Outcome, RunOutput, run};
-use crate::util::member_names::name_or_addr;
-use crate::util::mutex::lock;
+use crate::running::metrics::Counters;
+use crate::running::process::{Outcome, RunOutput, run};
+use crate::spec::Handler;
 
 /// Environment variables that handlers do not inherit: the cluster secret and the agent's own
 /// service settings.
@@ -311,9 +311,10 @@ fn stderr_suffix(stderr: &[u8]) -> String {
 mod tests {
     use std::time::SystemTime;
 
+    use foca_agent_support::started;
+
     use super::*;
-    use crate::cli::handler_spec::parse_handler;
-    use crate::daemon::node::started;
+    use crate::spec::parse_handler;
 
     #[tokio::test]
     async fn filters_apply_to_a_departed_sender_and_not_to_its_successor() {

@@ -1,9 +1,8 @@
 //! The line format in which serf passes members to handlers on stdin.
 
+use foca_agent_api::member_names::name_or_addr;
 use foca_runtime_tokio::MemberView;
 use foca_runtime_tokio::text::sanitize;
-
-use crate::util::member_names::name_or_addr;
 
 /// Formats a member as a tab-separated line: name, IP address, role and tags.
 pub(crate) fn line(member: &MemberView) -> String {

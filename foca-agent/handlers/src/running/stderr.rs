@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use foca_agent_api::status::{STATUS, Status};
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use foca_runtime_tokio::text::sanitize_lines;
 use foca_runtime_tokio::{Handle, NodeId};
-
-use crate::peer_api::status::{STATUS, Status};
 
 /// The line that separates stdout from stderr in a query response.
 const SEPARATOR: &str = "\n--- stderr ---\n";
@@ -46,7 +45,7 @@ pub(crate) fn append_stderr(mut response: Vec<u8>, stderr: &[u8]) -> Vec<u8> {
 }
 
 /// Splits the response of a failed handler into its stdout and, if present, its stderr.
-pub(crate) fn split_stderr(response: &[u8]) -> (&[u8], Option<&[u8]>) {
+pub fn split_stderr(response: &[u8]) -> (&[u8], Option<&[u8]>) {
     let mut windows = response.windows(SEPARATOR.len());
     match windows.position(|window| window == SEPARATOR.as_bytes()) {
         Some(at) => (&response[..at], Some(&response[at + SEPARATOR.len()..])),

@@ -2,29 +2,45 @@
 
 use std::path::Path;
 
-use crate::context::Context;
-use crate::peer_api::dispatcher::Dispatcher;
-use crate::util::tasks::Tasks;
+use foca_agent_os::tasks::Tasks;
+use foca_runtime_tokio::metadata::NamedEvent;
+use foca_runtime_tokio::{Handle, NodeId, Query};
 
+use crate::spec::Handler;
+
+/// No handlers.
 #[derive(Clone, Default)]
-pub(crate) struct Handlers;
+pub struct Handlers;
 
 impl Handlers {
-    /// Serves the built-in queries and events, and drops the others.
-    pub(crate) fn spawn(
-        _: &Context,
+    /// Starts nothing.
+    pub fn spawn(
+        _: &Handle,
+        _: &[Handler],
+        _: bool,
         _: Option<&Path>,
-        dispatcher: Dispatcher,
-        tasks: &mut Tasks,
         _: &mut Tasks,
-    ) -> Self {
-        tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
-        Self
+        _: &mut Tasks,
+    ) -> (Self, Inbox) {
+        (Self, Inbox)
     }
 
-    pub(crate) async fn finish(&self, _: &mut Tasks) {}
+    /// Returns at once.
+    pub async fn finish(&self, _: &mut Tasks) {}
 
-    pub(crate) const fn metrics(&self) -> String {
+    /// Returns no metrics.
+    pub const fn metrics(&self) -> String {
         String::new()
     }
+}
+
+/// Drops user events and queries.
+pub struct Inbox;
+
+impl Inbox {
+    /// Declines the query.
+    pub fn on_query(&self, _: Query) {}
+
+    /// Ignores the event.
+    pub fn on_event(&self, _: NodeId, _: u32, _: &NamedEvent) {}
 }

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
+use foca_agent_os::mutex::lock;
+use foca_agent_os::tasks::spawn;
 use foca_http::Body;
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use foca_runtime_tokio::metadata::NamedEvent;
@@ -9,12 +11,10 @@ use foca_runtime_tokio::{NodeId, Query};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::{Instant, timeout};
 
-use crate::cli::handler_spec::{QUERY, USER, is_user_name};
-use crate::handlers::process::Outcome;
-use crate::handlers::runner::Runner;
-use crate::handlers::stderr::{STDERR_BYTES_RESERVED, accepts_stderr, append_stderr};
-use crate::util::mutex::lock;
-use crate::util::tasks::spawn;
+use crate::running::process::Outcome;
+use crate::running::runner::Runner;
+use crate::running::stderr::{STDERR_BYTES_RESERVED, accepts_stderr, append_stderr};
+use crate::spec::{QUERY, USER, is_user_name};
 
 /// Notice appended to a query response that had to be truncated.
 const TRUNCATION_NOTICE: &str = "\n(response truncated to 1,024 bytes)";
@@ -179,14 +179,13 @@ mod tests {
     use std::fs;
     use std::time::Duration;
 
+    use foca_agent_support::{alone, with_timeout};
     use foca_runtime_support::log::Log;
     use tokio::time::sleep;
 
     use super::*;
-    use crate::cli::handler_spec::parse_handler;
-    use crate::daemon::node::alone;
-    use crate::handlers::runner::QUEUED_EVENTS_MAX;
-    use crate::util::tasks::with_timeout;
+    use crate::running::runner::QUEUED_EVENTS_MAX;
+    use crate::spec::parse_handler;
 
     #[tokio::test]
     async fn dropped_events_are_counted_and_leave_room_for_other_handlers() {

@@ -9,6 +9,7 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 use std::{mem, panic, thread};
 
+use clap::ValueEnum;
 use serde_json::json;
 use tracing::level_filters::LevelFilter;
 use tracing::{Level, Metadata, warn};
@@ -20,11 +21,10 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, fmt};
 
-use crate::cli::run_args::LogFormat;
+use crate::blocking::Blocking;
+use crate::counter::Counter;
 use crate::logging::queue::LogQueue;
-use crate::metrics::LOG_LINES_DROPPED;
-use crate::util::blocking::Blocking;
-use crate::util::time::{now, time_of_day};
+use crate::time::{now, time_of_day};
 
 /// The log targets of this project.
 const TARGETS: [&str; 3] = ["foca_agent", "foca_core", "foca_runtime"];
@@ -43,14 +43,14 @@ static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 ///
 /// It never waits for stderr, so that a stalled disk or a full pipe cannot stall the node. Call
 /// [`flush`] before the process exits.
-pub(crate) fn log_through_queue(format: LogFormat) {
+pub fn log_through_queue(format: LogFormat) {
     QUEUE.get_or_init(|| LogQueue::new(write_to_stderr, &LOG_LINES_DROPPED));
     set_error_format(format);
     install(format, LevelFilter::INFO);
 }
 
 /// Makes fatal errors and panics appear in `format`.
-pub(crate) fn set_error_format(format: LogFormat) {
+pub fn set_error_format(format: LogFormat) {
     FORMAT.get_or_init(|| format);
     // The default hook would also overtake the queued lines, and wait for stderr without a timeout.
     panic::set_hook(Box::new(|panic| {
@@ -66,12 +66,12 @@ pub(crate) fn set_error_format(format: LogFormat) {
 }
 
 /// Returns whether fatal errors are JSON.
-pub(crate) fn is_json() -> bool {
+pub fn is_json() -> bool {
     FORMAT.get() == Some(&LogFormat::Json)
 }
 
 /// Waits until the queued lines are written, for at most [`FLUSH_TIMEOUT`].
-pub(crate) fn flush() {
+pub fn flush() {
     if let Some(queue) = QUEUE.get() {
         queue.flush(FLUSH_TIMEOUT);
     }
@@ -79,7 +79,7 @@ pub(crate) fn flush() {
 
 /// Installs a logger for commands that print their result. It logs only warnings and errors, unless
 /// `RUST_LOG` selects another level.
-pub(crate) fn log_warnings(format: LogFormat) {
+pub fn log_warnings(format: LogFormat) {
     set_error_format(format);
     install(format, LevelFilter::WARN);
 }
@@ -131,7 +131,7 @@ fn install(format: LogFormat, default: LevelFilter) {
 }
 
 /// Writes a fatal error to stderr. If that is closed, the exit code still reports the failure.
-pub(crate) fn print_error(message: impl Display) {
+pub fn print_error(message: impl Display) {
     let mut line = message.to_string();
     if is_json() {
         // This bypasses `tracing`, because `RUST_LOG` must not hide the line.
@@ -145,7 +145,7 @@ pub(crate) fn print_error(message: impl Display) {
 /// Returns whether stderr leads to the systemd journal. `JOURNAL_STREAM` alone does not tell,
 /// because a redirected child process inherits it too.
 #[cfg(unix)]
-pub(crate) fn is_journal() -> bool {
+pub fn is_journal() -> bool {
     std::env::var("JOURNAL_STREAM").is_ok_and(|journal| {
         let file = nix::sys::stat::fstat(io::stderr());
         file.is_ok_and(|file| journal == format!("{}:{}", file.st_dev, file.st_ino))
@@ -238,20 +238,20 @@ fn filter(spec: &str, default: LevelFilter) -> Result<EnvFilter, String> {
 }
 
 /// Logs only what `RUST_LOG` selects. Does nothing if that is unset or empty.
-pub(crate) fn log_if_asked() {
+pub fn log_if_asked() {
     if std::env::var_os(EnvFilter::DEFAULT_ENV).is_some_and(|filter| !filter.is_empty()) {
         install(LogFormat::Text, LevelFilter::OFF);
     }
 }
 
 /// Returns whether colours are allowed. See <https://no-color.org>.
-pub(crate) fn wants_colour() -> bool {
+pub fn wants_colour() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
 /// Enables ANSI escape codes, which a Windows console interprets only on request. Returns whether
 /// the terminal now interprets them.
-pub(crate) fn enable_escape_codes() -> bool {
+pub fn enable_escape_codes() -> bool {
     #[cfg(windows)]
     return anstyle_query::windows::enable_ansi_colors() == Some(true);
     #[cfg(not(windows))]
@@ -275,13 +275,25 @@ fn is_not_duplicate(metadata: &Metadata<'_>) -> bool {
     }
 }
 
+/// Format of log lines.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, ValueEnum)]
+pub enum LogFormat {
+    #[default]
+    #[expect(missing_docs, reason = "clap would show a doc comment as help")]
+    Text,
+    /// One JSON object per line.
+    Json,
+}
+
+/// Number of lines that were dropped because stderr was too slow or failed.
+pub static LOG_LINES_DROPPED: Counter = Counter::new();
+
 #[cfg(test)]
 mod tests {
     use std::process::{Command, Stdio};
     use std::time::Instant;
 
     use super::*;
-    use crate::metrics::Counter;
 
     /// The environment variable that marks a test's child process.
     const CHILD: &str = "FOCA_TEST_OWNS_LOG";

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tracing::warn;
 
-use crate::metrics::Counter;
-use crate::util::mutex::lock;
+use crate::counter::Counter;
+use crate::mutex::lock;
 
 /// Maximum size of the queued lines. Beyond it the oldest are dropped, because the last lines
 /// explain an exit.

@@ -9,7 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use crate::signals::ignores_hangup;
-use crate::util::tasks::Tasks;
+use crate::tasks::Tasks;
 
 /// The signals that are passed on to the command.
 const FORWARDED: [Signal; 6] = [
@@ -22,13 +22,15 @@ const FORWARDED: [Signal; 6] = [
 ];
 
 /// The handlers of the [`FORWARDED`] signals.
-pub(crate) struct Forwarder {
-    pub(crate) caught: mpsc::Receiver<Signal>,
+pub struct Forwarder {
+    /// The signals that have arrived.
+    pub caught: mpsc::Receiver<Signal>,
     _listeners: Tasks,
 }
 
 impl Forwarder {
-    pub(crate) fn catch() -> io::Result<Self> {
+    /// Installs the handlers.
+    pub fn catch() -> io::Result<Self> {
         let (sender, caught) = mpsc::channel(FORWARDED.len());
         let mut listeners = Tasks::default();
         for number in FORWARDED {
@@ -51,7 +53,7 @@ impl Forwarder {
 
 /// Returns whether a key such as Ctrl-C sends this signal to the process directly. That needs the
 /// foreground process group, which some commands leave, such as `timeout`.
-pub(crate) fn terminal_delivers(number: Signal, pid: Pid) -> bool {
+pub fn terminal_delivers(number: Signal, pid: Pid) -> bool {
     matches!(number, Signal::SIGINT | Signal::SIGQUIT)
         && File::open("/dev/tty").is_ok_and(|terminal| {
             tcgetpgrp(terminal).is_ok_and(|group| getpgid(Some(pid)) == Ok(group))

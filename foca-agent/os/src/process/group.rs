@@ -13,22 +13,24 @@ use tokio::time::{Instant, sleep};
 use crate::process::reaper::awaited;
 
 /// How often to check whether a terminated process group has exited.
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long processes may take to disappear after SIGKILL, such as to free their memory.
-pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+pub const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Processes that are stopped together.
-pub(crate) trait Stop {
+pub trait Stop {
     /// Sends `signal` to each process once. It may leave SIGTERM to the parent of a process.
     fn signal(&mut self, signal: Signal);
 
     /// Sends each SIGTERM that was left to a parent, and can no longer be expected from it.
     fn terminate_orphans(&mut self) {}
 
+    /// Returns whether any of the processes remains.
     fn is_running(&mut self) -> bool;
 
     /// Sends SIGTERM, and SIGKILL once `is_overdue`. Returns whether all exited before that.
+    #[expect(async_fn_in_trait, reason = "no caller needs a bound on the future")]
     async fn stop(&mut self, is_overdue: impl Fn() -> bool) -> bool {
         self.signal(Signal::SIGTERM);
         while self.is_running() {
@@ -45,14 +47,17 @@ pub(crate) trait Stop {
 
 /// The process group of a command. Dropping this value while the command's own process still runs
 /// sends SIGTERM to the whole group.
-pub(crate) struct Group {
-    pub(crate) leader: Child,
-    pub(crate) id: Pid,
+pub struct Group {
+    /// The command's own process.
+    pub leader: Child,
+    /// The ID of the group, which is that of its leader.
+    pub id: Pid,
     is_terminated: bool,
 }
 
 impl Group {
-    pub(crate) fn spawn(mut command: Command) -> io::Result<Self> {
+    /// Starts `command` as the leader of a new group.
+    pub fn spawn(mut command: Command) -> io::Result<Self> {
         command.process_group(0);
         let leader = tokio::process::Command::from(command).spawn()?;
         let id = leader.id().and_then(|id| i32::try_from(id).ok());
@@ -66,12 +71,13 @@ impl Group {
         })
     }
 
-    pub(crate) const fn is_terminated(&self) -> bool {
+    /// Returns whether the group has been sent SIGTERM.
+    pub const fn is_terminated(&self) -> bool {
         self.is_terminated
     }
 
     /// Stops the group, and returns whether it exited within `grace`.
-    pub(crate) async fn stop_within(&mut self, grace: Duration) -> bool {
+    pub async fn stop_within(&mut self, grace: Duration) -> bool {
         let start = Instant::now();
         self.stop(|| start.elapsed() >= grace).await
     }

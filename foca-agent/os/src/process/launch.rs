@@ -15,10 +15,7 @@ use crate::logging::print_error;
 
 /// Starts a program with its arguments by calling `start`. As under cron, the shell runs a script
 /// that has no `#!` line.
-pub(crate) fn launch<T>(
-    words: &[OsString],
-    start: impl Fn(Command) -> io::Result<T>,
-) -> io::Result<T> {
+pub fn launch<T>(words: &[OsString], start: impl Fn(Command) -> io::Result<T>) -> io::Result<T> {
     let mut program = Command::new(&words[0]);
     program.args(&words[1..]);
     match start(program) {
@@ -32,7 +29,7 @@ pub(crate) fn launch<T>(
 }
 
 /// Returns a command that runs this program in the role that `argument` selects.
-pub(crate) fn own_program(argument: &str) -> io::Result<Command> {
+pub fn own_program(argument: &str) -> io::Result<Command> {
     let mut command = if cfg!(target_os = "linux") {
         // This is still our own version after an upgrade has replaced the file.
         Command::new("/proc/self/exe")
@@ -44,7 +41,7 @@ pub(crate) fn own_program(argument: &str) -> io::Result<Command> {
 }
 
 /// Checks that [`launch`] would find `program`, and could execute it.
-pub(crate) fn check_executable(program: &OsStr) -> io::Result<()> {
+pub fn check_executable(program: &OsStr) -> io::Result<()> {
     if program.as_encoded_bytes().contains(&b'/') {
         return check_file(Path::new(program));
     }
@@ -84,7 +81,7 @@ fn check_file(path: &Path) -> io::Result<()> {
 }
 
 /// Prints why the command did not start, and returns the exit code that a shell would.
-pub(crate) fn report_failed_start(words: &[OsString], error: &io::Error) -> u8 {
+pub fn report_failed_start(words: &[OsString], error: &io::Error) -> u8 {
     let program = &words[0];
     print_error(format_args!("error: cannot run {program:?}: {error}"));
     if error.kind() == ErrorKind::NotFound {
@@ -95,7 +92,7 @@ pub(crate) fn report_failed_start(words: &[OsString], error: &io::Error) -> u8 {
 }
 
 /// Returns the exit code as a shell reports it: 128 plus the number of a fatal signal.
-pub(crate) fn exit_code(status: ExitStatus) -> u8 {
+pub fn exit_code(status: ExitStatus) -> u8 {
     let code = status.code().or_else(|| Some(128 + status.signal()?));
     code.and_then(|code| code.try_into().ok()).unwrap_or(1)
 }

@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use nix::unistd::Pid;
 
-use crate::util::mutex::lock;
+use crate::mutex::lock;
 
 /// Locks and returns the PIDs of the leaders of process groups. Tokio reaps these processes, so the
 /// orphan reaper must skip them.
@@ -24,7 +24,7 @@ pub(crate) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
 /// Only the `foca-agent` binary may call this. In an application that embeds the agent, it would
 /// also reap the application's own children.
 #[cfg(target_os = "linux")]
-pub(crate) async fn reap_orphans() {
+pub async fn reap_orphans() {
     use std::time::Duration;
 
     use nix::errno::Errno;

@@ -6,16 +6,16 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use foca_agent_api::election::TAG;
+use foca_agent_daemon::options::run_args::AgentOptions;
 use foca_runtime_tokio::crypto::Plaintext;
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
 use foca_sim_network::levels::DriverMachine;
 use foca_sim_network::random::Dice;
 use foca_sim_network::{Link, Network};
 
-use crate::cli::run_args::AgentOptions;
-use crate::cli::standby::StandbyOptions;
-use crate::commands::standby::simulation::host::Host;
-use crate::election::TAG;
+use crate::options::StandbyOptions;
+use crate::simulation::host::Host;
 
 const STEP: u64 = 20;
 
@@ -97,7 +97,9 @@ impl Cluster {
         });
         let mut cluster = Self {
             network: Network::new(seed),
-            options: StandbyOptions::parse(&words).unwrap().agent,
+            options: StandbyOptions::parse(&words, Default::default)
+                .unwrap()
+                .agent,
             units: units.collect(),
             dice,
             now: 0,

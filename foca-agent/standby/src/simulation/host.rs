@@ -11,18 +11,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use foca_agent_daemon::election::Election;
+use foca_agent_daemon::election::lease_exchange::LeaseExchange;
+use foca_agent_daemon::lifecycle::LEAVE_TIME_MAX;
+use foca_agent_daemon::options::run_args::AgentOptions;
 use foca_core::Instant;
 use foca_runtime_tokio::Handle;
 use foca_sim_network::Machine;
 use foca_sim_network::levels::DriverMachine;
 
-use crate::cli::run_args::AgentOptions;
-use crate::commands::standby::activation::{Action, Activation, GAP_MAX, Report};
-use crate::commands::standby::supervisor::POLL_INTERVAL;
-use crate::daemon::lifecycle::LEAVE_TIME_MAX;
-use crate::election::Election;
-use crate::election::lease_exchange::LeaseExchange;
-use crate::process::subreaper::kill_at;
+use crate::activation::{Action, Activation, GAP_MAX, Report};
+use crate::subreaper::kill_at;
+use crate::supervisor::POLL_INTERVAL;
 
 thread_local! {
     /// The virtual time in milliseconds.

@@ -1,26 +1,29 @@
 //! Seeded input for property tests of the parsers.
 
 /// A deterministic generator of random test input, based on xorshift64.
-pub(crate) struct Generator(u64);
+pub struct Generator(u64);
 
 impl Generator {
-    pub(crate) const fn new(seed: u64) -> Self {
+    /// Creates a generator whose output depends only on `seed`.
+    pub const fn new(seed: u64) -> Self {
         Self(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
     }
 
-    pub(crate) const fn below(&mut self, limit: usize) -> usize {
+    /// Returns a number below `limit`.
+    pub const fn below(&mut self, limit: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
         (self.0 >> 32) as usize % limit
     }
 
-    pub(crate) const fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+    /// Returns one of `items`.
+    pub const fn pick<T: Copy>(&mut self, items: &[T]) -> T {
         items[self.below(items.len())]
     }
 
     /// Returns a random tag value with characters that are special in tag files or TOML.
-    pub(crate) fn value(&mut self) -> String {
+    pub fn value(&mut self) -> String {
         let pieces = [
             "a", "7", " ", "#", "=", ",", "\"", "'", "\\", "[", "é", "🦭",
         ];
@@ -30,7 +33,7 @@ impl Generator {
 
     /// Returns `text` as an editor might save it, with randomly chosen line endings, padding around
     /// lines, and character encoding, and as the agent then reads it.
-    pub(crate) fn save_and_read(&mut self, text: &str) -> String {
+    pub fn save_and_read(&mut self, text: &str) -> String {
         let newline = self.pick(&["\n", "\r\n"]);
         let mut saved = String::new();
         for line in text.lines() {
@@ -50,7 +53,7 @@ impl Generator {
     }
 
     /// Replaces a few random ranges of `text` with fragments of tag file or TOML syntax.
-    pub(crate) fn corrupt(&mut self, text: &str) -> String {
+    pub fn corrupt(&mut self, text: &str) -> String {
         let pieces = [
             "", "\"", "'", "\\", "=", " #", "[", "]", "{", "}", ",", ".", "-", "\r", "\n",
             "\u{a0}", "\u{feff}", "é", "e19", "false", "[tag]\n",

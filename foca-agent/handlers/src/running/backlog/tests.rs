@@ -1,8 +1,9 @@
 //! One example on each side of the rules that order a batch. `simulation` tries their combinations.
 
+use foca_agent_support::started;
+
 use super::*;
-use crate::cli::handler_spec::parse_handler;
-use crate::daemon::node::started;
+use crate::spec::parse_handler;
 
 /// The backlog of a handler for all events.
 struct Queue {

@@ -10,7 +10,7 @@ use foca_sim_network::levels::DriverMachine;
 use foca_sim_network::random::Dice;
 
 use super::*;
-use crate::cli::handler_spec::{MEMBER_EVENTS, parse_handler};
+use crate::spec::{MEMBER_EVENTS, parse_handler};
 
 const SETTLE_TIME: Duration = Duration::from_secs(40);
 

@@ -12,6 +12,7 @@ use std::pin::pin;
 use std::process::Command;
 use std::sync::Mutex;
 
+use foca_agent_os::mutex::lock;
 use foca_http::Body;
 use foca_runtime_support::log::Log;
 use foca_runtime_tokio::crypto::Plaintext;
@@ -21,14 +22,13 @@ use foca_sim_network::Network;
 use foca_sim_network::levels::DriverMachine;
 use foca_sim_network::random::Dice;
 use http_body::Body as _;
+use model::{check_member_events, check_overlaps, check_stop};
 use tokio::time::sleep;
 use tracing::{Level, debug};
 
 use super::*;
-use crate::cli::handler_spec::{FAILED, JOIN, LEAVE, REAP, UPDATE, USER, parse_handler};
-use crate::handlers::process::{Outcome, RunOutput};
-use crate::util::mutex::lock;
-use model::{check_member_events, check_overlaps, check_stop};
+use crate::running::process::{Outcome, RunOutput};
+use crate::spec::{FAILED, JOIN, LEAVE, REAP, UPDATE, USER, parse_handler};
 
 /// Runs start and end at even milliseconds, so the queues are at rest at odd ones.
 const STEP: Duration = Duration::from_millis(50);

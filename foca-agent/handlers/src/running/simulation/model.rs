@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use foca_runtime_tokio::{ChangeKind, MemberView, State};
 
 use super::*;
-use crate::handlers::serf_format::line;
+use crate::running::serf_format::line;
 
 fn matches(handler: usize, member: &MemberView) -> bool {
     let filter = HANDLERS[handler].1;
