@@ -15,23 +15,10 @@ from pathlib import Path, PurePosixPath
 
 ROOT = Path(__file__).resolve().parents[2]
 CRATES = ["foca-core", "foca-meta", "foca-runtime", "foca-http", "foca-agent", "foca-sim"]
+CRATES += sorted(f"foca-agent/{path.parent.name}" for path in ROOT.glob("foca-agent/*/Cargo.toml"))
 # Top-level modules, highest first. Modules in one row do not import each other.
 LAYERS = {
     "foca-core": ["foca", "engine", "detector sync", "membership", "gossip wire", "config"],
-    "foca-agent": [
-        "program",
-        "commands",
-        "daemon client",
-        "control",
-        "handlers",
-        "context peer_api process",
-        "election keyring logging persist srv",
-        "cli metrics",
-        "tags faults",
-        "util",
-        "error",
-        "signals",
-    ],
 }
 
 IGNORED = r"""//[^\n]*|/\*.*?\*/|[bc]?r(\#*)".*?"\1|"(?:\\.|[^"\\])*"|'(?:\\.[^']*|[^'\\])'"""
