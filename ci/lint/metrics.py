@@ -15,7 +15,7 @@ COUNTERS = {
     "foca_meta": "foca-meta/src/stats.rs",
 }
 # The changelog names these to say that they are gone.
-REMOVED = {"foca:cut_off", "foca:members_alive", "foca:nodes_outdated"}
+REMOVED = {"foca:nodes_outdated"}
 # A name that goes on with `::` is a path in Rust, and one that ends with `_` is a prefix.
 NAME = re.compile(r"(?<![\w/-])foca[_:][a-z][a-z0-9_]*(?!\w|::)")
 
