@@ -25,7 +25,7 @@ def exported() -> Iterator[str]:
         for field, kind in re.findall(r"(?m)^ {8}pub (\w+): (.+),$", (ROOT / file).read_text()):
             unit = {"u8": "", "Duration": "_seconds"}.get(kind, "_total")
             yield f"{prefix}_{field}{unit}"
-    for file in ROOT.glob("foca-*/src/**/*.rs"):
+    for file in [*ROOT.glob("foca-*/src/**/*.rs"), *ROOT.glob("foca-agent/*/src/**/*.rs")]:
         code = file.read_text().split("#[cfg(test)]\nmod tests {")[0]
         yield from re.findall(r'"(foca_\w+)"', code)
     yield from re.findall(r"record: (\S+)", ALERTS.read_text())
