@@ -11,7 +11,7 @@ use foca_agent_client::options::ClientAction;
 use foca_agent_client::unix_only;
 use foca_agent_daemon::options::parse::{RUN, RunAction};
 use foca_agent_daemon::options::run_args::AgentOptions;
-use foca_agent_demo::options::DemoOptions;
+use foca_agent_demo::DemoOptions;
 
 const EXAMPLES: &str = "\
 Examples:

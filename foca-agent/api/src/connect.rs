@@ -14,7 +14,7 @@ pub const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 10
 /// Connects to a Unix socket. `timeout` also becomes the write timeout of the stream.
 ///
 /// If the listening process is stopped and its backlog is full, this returns
-/// [`ErrorKind::WouldBlock`], whereas [`UnixStream::connect`] would block forever.
+/// [`io::ErrorKind::WouldBlock`], whereas [`UnixStream::connect`] would block forever.
 pub fn connect(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
     check_length(path)?;
     let fd = socket::socket(

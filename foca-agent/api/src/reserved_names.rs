@@ -1,4 +1,4 @@
-//! Names that the agent reserves, and rejects in the operator's input.
+//! The names of events, queries and environment variables that the agent reserves.
 
 /// Prefix of the query and event names that are reserved for the agent. User events, user queries
 /// and handlers cannot have such names.

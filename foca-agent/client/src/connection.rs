@@ -87,7 +87,7 @@ impl Agent {
         }
     }
 
-    /// Returns a client for the same agent whose reads time out after `timeout` plus [`GRACE`].
+    /// Returns a client for the same agent whose reads time out after `timeout` plus `GRACE`.
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         Self {
             path: self.path.clone(),

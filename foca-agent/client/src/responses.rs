@@ -7,6 +7,7 @@ use std::time::Duration;
 use foca_agent_api::member_names::{few, with_name};
 use foca_agent_api::member_ref::MemberRef;
 use foca_agent_os::error::Failure;
+use foca_agent_os::time::seconds_rounded_up;
 use foca_runtime_tokio::text::sanitize;
 use serde_json::{Value, json};
 
@@ -66,7 +67,7 @@ impl<'a> Query<'a> {
             "payload": self.payload,
             "tag": selector.filter_texts(),
             "member": selector.names,
-            "timeout": foca_agent_os::time::seconds_rounded_up(self.timeout),
+            "timeout": seconds_rounded_up(self.timeout),
         }))
     }
 

@@ -4,13 +4,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use foca_agent_api::address;
-use foca_agent_api::address::{invalid, unusable};
 use foca_agent_api::member_names::members;
 use foca_agent_os::error::Failure;
 use foca_runtime_tokio::error::AddressError;
 use foca_runtime_tokio::{NodeConfig, Seed, TokioSockets, Transports};
 use tracing::{info, warn};
 
+use crate::local_address::{invalid, is_assigned, is_local, unusable};
 use crate::node::bind_to;
 use crate::options::run_args::AgentOptions;
 use crate::srv;
@@ -54,10 +54,7 @@ impl Addresses {
         let with_seeds = |seeds: &[Seed]| inner.clone().seeds(seeds.iter().map(Seed::to_string));
         let local = with_seeds(&seeds).and_then(|all| all.bind_addr());
         let local = local.map_err(unusable)?;
-        let is_local = |seed: &Seed| {
-            seed.addr()
-                .is_some_and(|addr| address::is_local(addr, local))
-        };
+        let is_local = |seed: &Seed| seed.addr().is_some_and(|addr| is_local(addr, local));
 
         // The node skips its advertised address, but counts it as a seed that needs no lookup.
         let is_advertised = |seed: &Seed| options.identity.is_none() && seed.addr() == Some(local);
@@ -161,7 +158,7 @@ fn warn_if_misadvertised(bound: SocketAddr, advertised: SocketAddr) {
         IpAddr::V4(ip) => ip.octets()[3] == 0,
         IpAddr::V6(ip) => ip.segments()[7] == 0,
     };
-    if ends_in_zero && !address::is_assigned(advertised) {
+    if ends_in_zero && !is_assigned(advertised) {
         warn!(
             "advertising {ip}, which is not an address of this host: to select one by subnet, \
              write -i {ip}/PREFIX"

@@ -3,7 +3,6 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use foca_agent_api::address::is_assigned;
 use foca_agent_api::status::ActiveTuning;
 use foca_agent_os::error::Failure;
 use foca_agent_os::stdout::put;
@@ -14,6 +13,7 @@ use tracing::warn;
 use crate::bind::Addresses;
 use crate::control::Control;
 use crate::keyring::encryption_policy::EncryptionPolicy;
+use crate::local_address::is_assigned;
 use crate::node::start_failure;
 use crate::options::run_args::AgentOptions;
 use crate::persist::files::Files;

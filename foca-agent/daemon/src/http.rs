@@ -14,6 +14,7 @@ use tokio::runtime::{Builder, Runtime};
 use tracing::info;
 
 use crate::join_delay::JoinDelay;
+use crate::local_address;
 use crate::options::run_args::{AgentOptions, HttpAccess};
 use crate::ready::Ready;
 
@@ -106,7 +107,7 @@ pub fn parse_addr(text: &str, gossip: SocketAddr) -> Result<SocketAddr, Failure>
     if let Some(Ok(port)) = text.strip_prefix(':').map(str::parse) {
         return Ok(SocketAddr::new(address::wildcard(gossip), port));
     }
-    address::parse("--http", text)
+    local_address::parse("--http", text)
 }
 
 /// Fails if the HTTP address `addr` conflicts with the gossip address, which is possible only if

@@ -1,6 +1,6 @@
 //! The agent's daemon: the node, its options and files, the control socket, and reloads.
 //!
-//! Start with `run.rs` in `foca-agent`, which assembles these parts. It parses the [`options`], loads
+//! Start with `run.rs` in `foca-agent`, which assembles these parts. It takes the [`options`], loads
 //! the [`startup`] state, starts the [`node`] and the [`background_tasks`], and waits in
 //! [`lifecycle`].
 //!
@@ -23,6 +23,7 @@ mod join_delay;
 pub mod keyring;
 pub mod lifecycle;
 pub mod listeners;
+mod local_address;
 mod metrics;
 mod near_miss;
 pub mod node;

@@ -9,7 +9,7 @@ use foca_runtime_tokio::io::BoundSockets;
 use foca_runtime_tokio::{Handle, NodeConfig, TokioSockets, Transports, register, spawn};
 use tokio::task::JoinHandle;
 
-/// A node that runs until it is stopped or killed.
+/// A node that runs until it is stopped.
 pub struct Member {
     /// The handle of the node.
     pub handle: Handle,

@@ -146,7 +146,7 @@ impl Notifier {
         }
     }
 
-    /// Takes the place of [`run`](Self::run) while the agent waits for a route to a seed. Like an
+    /// Takes the place of `run` while the agent waits for a route to a seed. Like an
     /// isolated agent, it then reports readiness, so that it does not hold up the boot.
     pub async fn report_no_route(self) -> Infallible {
         sleep(STATUS_INTERVAL).await;

@@ -9,7 +9,7 @@
 mod cluster;
 mod event_loop;
 mod layout;
-pub mod options;
+mod options;
 mod row;
 mod scenario;
 mod style;
@@ -17,4 +17,5 @@ mod summary;
 mod terminal;
 mod timeline;
 
+pub use options::DemoOptions;
 pub use scenario::demo;

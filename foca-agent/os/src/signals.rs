@@ -214,15 +214,17 @@ mod platform {
 
     use super::{Caught, Signal};
 
+    /// Stands in for SIGHUP, which this platform lacks.
     pub struct Hangups {}
 
     impl Hangups {
-        pub(crate) const fn is_nohup(&self) -> bool {
+        /// Returns `false`, because this platform has no `nohup`.
+        pub const fn is_nohup(&self) -> bool {
             false
         }
 
         /// Never completes, because this platform has no SIGHUP.
-        pub(crate) async fn next(&mut self) {
+        pub async fn next(&mut self) {
             std::future::pending().await
         }
     }
@@ -236,7 +238,8 @@ mod platform {
     }
 
     impl Signals {
-        pub(crate) fn catch() -> io::Result<Self> {
+        /// Installs the handlers.
+        pub fn catch() -> io::Result<Self> {
             Ok(Self {
                 ctrl_c: windows::ctrl_c()?,
                 ctrl_break: windows::ctrl_break()?,
@@ -245,7 +248,8 @@ mod platform {
             })
         }
 
-        pub(crate) fn enable_reload(&mut self, _: bool) -> io::Result<Hangups> {
+        /// Returns a stand-in, because no signal reloads on this platform.
+        pub fn enable_reload(&mut self, _: bool) -> io::Result<Hangups> {
             Ok(Hangups {})
         }
 
@@ -253,7 +257,7 @@ mod platform {
         ///
         /// Windows kills the process 5 s after a close or shutdown event. That leaves enough time
         /// for a graceful leave.
-        pub(crate) async fn next(&mut self) -> Caught {
+        pub async fn next(&mut self) -> Caught {
             let (name, signal) = tokio::select! {
                 _ = self.ctrl_c.recv() => ("SIGINT", Signal::Interrupt),
                 _ = self.ctrl_break.recv() => ("SIGBREAK", Signal::Interrupt),

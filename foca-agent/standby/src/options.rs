@@ -27,7 +27,8 @@ pub struct StandbyOptions {
 }
 
 impl StandbyOptions {
-    /// Parses the words after `standby`, and the config file that they name.
+    /// Parses the words after `standby`, and the config file that they name. `root` builds the
+    /// agent's command, for help and usage.
     pub fn parse(words: &[OsString], root: fn() -> Command) -> clap::error::Result<Self> {
         let mut parts = words.splitn(2, |word| word == "--");
         let options = parts.next().unwrap_or_default();

@@ -3,7 +3,7 @@
 pub mod event;
 pub mod forget;
 pub mod info;
-pub(crate) mod info_member;
+mod info_member;
 pub mod join;
 pub mod keys_cluster;
 pub mod lead;

@@ -8,8 +8,6 @@ use crate::context::Context;
 use crate::control::request::{parse_body, unavailable};
 use crate::election::Election;
 
-// These two are not part of the API, because a wrapper and its agent have the same version.
-
 pub(crate) fn post_step_down(context: &Context) -> Result<Response<Body>, Problem> {
     let stepped_down = election(context)?.step_down();
     Ok(json(&serde_json::json!({ "stepped_down": stepped_down })))

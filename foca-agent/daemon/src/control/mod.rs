@@ -2,14 +2,14 @@
 //!
 //! Access is controlled by the permissions of the socket file.
 
-pub(crate) mod election;
-pub(crate) mod events;
+mod election;
+mod events;
 mod isolation;
 pub mod join;
 mod lifecycle;
 mod listener;
 mod query;
-pub(crate) mod request;
+mod request;
 mod routes;
 mod socket;
 

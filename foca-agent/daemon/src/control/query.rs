@@ -14,6 +14,7 @@ use bytes::Bytes;
 use foca_agent_api::election::LEADING;
 use foca_agent_api::member_names::{NO_FILTER_MATCH, matches_member, unknown_current_member};
 use foca_agent_api::member_ref::MemberRef;
+use foca_agent_api::status::STATUS;
 use foca_agent_handlers::running::stderr::split_stderr;
 use foca_agent_handlers::spec::is_user_name;
 use foca_http::filter_check::{check_filters, explain_no_match};
@@ -79,7 +80,7 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let lines = members.iter().flat_map(|member| common.line(member, None));
         Body::from(lines.collect::<Vec<_>>())
     } else {
-        let is_status = query.name == foca_agent_api::status::STATUS;
+        let is_status = query.name == STATUS;
         let responses = ResponseStream {
             job: Arc::new(Job {
                 handle: handle.clone(),

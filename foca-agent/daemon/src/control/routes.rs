@@ -6,6 +6,7 @@ use std::task::{self, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use foca_agent_api::election::TAG;
 use foca_agent_api::election::{PASS_LEASE, POLL};
 use foca_agent_api::responses::WARNING_HEADER;
 use foca_agent_api::tag::{NAME, checked};
@@ -71,7 +72,7 @@ async fn set_tags(context: &Context, body: &[u8]) -> Result<Response<Body>, Prob
             .map_err(|problem| bad_request("bad_json", format!("{key:?} {problem}")))?;
         // Peers cannot tell which election the agent has joined, so it would block the other.
         if let Some(Election { name, .. }) = &context.election
-            && key == foca_agent_api::election::TAG
+            && key == TAG
             && !["", name].contains(&&*value)
         {
             let problem =

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::time::{Duration, SystemTime};
 
+use foca_agent_api::forget::address_event;
 use foca_agent_api::forget::member_events;
 use foca_agent_api::keys::{KEY_IDS, KEYS, Keys, key_name};
 use foca_agent_api::status::{STATUS, Status};
@@ -57,7 +58,7 @@ async fn forget_sends_the_documented_events() {
     let events = ["_forget_members", "_forget"].map(|name| NamedEvent::new(name, example(name)));
     assert!(handle.remember(&id, SystemTime::now(), [("name", "db2")]));
     assert_eq!(member_events(&departed()), events[..1]);
-    assert_eq!(foca_agent_api::forget::address_event(&id), events[1]);
+    assert_eq!(address_event(&id), events[1]);
 
     forget(&handle, &events[0], &handle.identity());
     assert_eq!(departed(), []);

@@ -85,7 +85,7 @@ impl Handlers {
         queue
     }
 
-    /// Lets the handlers continue for up to [`STOP_TIME`]. Call this after the node has stopped.
+    /// Lets the handlers continue for up to `STOP_TIME`. Call this after the node has stopped.
     pub async fn finish(&self, queues: &mut Tasks) {
         let deadline = Instant::now() + STOP_TIME;
         for runner in self.runners.iter() {

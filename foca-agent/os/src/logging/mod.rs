@@ -70,7 +70,7 @@ pub fn is_json() -> bool {
     FORMAT.get() == Some(&LogFormat::Json)
 }
 
-/// Waits until the queued lines are written, for at most [`FLUSH_TIMEOUT`].
+/// Waits until the queued lines are written, for at most `FLUSH_TIMEOUT`.
 pub fn flush() {
     if let Some(queue) = QUEUE.get() {
         queue.flush(FLUSH_TIMEOUT);
@@ -152,8 +152,9 @@ pub fn is_journal() -> bool {
     })
 }
 
+/// Returns `false`, because this platform has no systemd journal.
 #[cfg(not(unix))]
-pub(crate) const fn is_journal() -> bool {
+pub const fn is_journal() -> bool {
     false
 }
 

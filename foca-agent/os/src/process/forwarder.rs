@@ -21,7 +21,7 @@ const FORWARDED: [Signal; 6] = [
     Signal::SIGUSR2,
 ];
 
-/// The handlers of the [`FORWARDED`] signals.
+/// The handlers of the `FORWARDED` signals.
 pub struct Forwarder {
     /// The signals that have arrived.
     pub caught: mpsc::Receiver<Signal>,

@@ -18,11 +18,8 @@ pub(crate) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
     lock(&AWAITED)
 }
 
-/// Reaps every child process that is not in [`awaited`]. Runs forever, unless the `SIGCHLD` handler
+/// Reaps every child process that is not in `awaited`. Runs forever, unless the `SIGCHLD` handler
 /// cannot be installed.
-///
-/// Only the `foca-agent` binary may call this. In an application that embeds the agent, it would
-/// also reap the application's own children.
 #[cfg(target_os = "linux")]
 pub async fn reap_orphans() {
     use std::time::Duration;
