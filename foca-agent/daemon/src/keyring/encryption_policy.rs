@@ -65,7 +65,7 @@ impl EncryptionPolicy {
         }
     }
 
-    /// Logs whether and how a started node encrypts its traffic. Returns the node's [`Rotation`],
+    /// Logs whether and how a started node encrypts its traffic. Returns the node's `Rotation`,
     /// or `None` if it has no secret.
     pub fn start(self, handle: &Handle) -> Option<Rotation> {
         let Some(source) = self.source else {
