@@ -45,19 +45,25 @@ fn leader_that_is_cut_off_with_its_machine_begins_no_tick() {
 
 /// Rule: LEAD-8
 #[test]
-fn machine_that_wakes_without_its_network_does_not_lead() {
-    let mut cluster = machines();
-    set_paused(&mut cluster, true);
-    cut_off_first_machine(&cluster);
-    cluster.run(21 * SECOND);
-    set_paused(&mut cluster, false);
+fn machine_that_wakes_without_its_network_names_no_leader() {
+    for offline in [4, 12] {
+        let mut cluster = machines();
+        set_paused(&mut cluster, true);
+        cut_off_first_machine(&cluster);
+        cluster.run(21 * SECOND);
+        set_paused(&mut cluster, false);
 
-    let leads = |it: &Cluster| it.leader().is_some_and(|host| workers(0).contains(&host));
-    cluster.run_until(6 * SECOND, leads);
-    assert!(!leads(&cluster));
-    cluster.net.heal();
-    cluster.run(20 * SECOND);
-    cluster.assert_exact(0, 1);
+        for _ in 0..10 * offline {
+            cluster.run(SECOND / 10);
+            for host in workers(0) {
+                cluster.enter(host);
+                assert_eq!(cluster.processes[&host].election.leader(), None, "{host}");
+            }
+        }
+        cluster.net.heal();
+        cluster.run(20 * SECOND);
+        cluster.assert_exact(0, 1);
+    }
 }
 
 /// Rule: LEAD-8
