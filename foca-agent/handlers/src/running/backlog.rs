@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use foca_runtime_tokio::{MemberView, RosterChange};
+use foca_runtime_tokio::{MemberView, RosterChange, State};
 
 use crate::running::member_changes::{MemberTracker, key};
 use crate::spec::{FAILED, Handler, JOIN, LEAVE, MEMBER_EVENTS, REAP, UPDATE};
@@ -79,10 +79,15 @@ impl Lines {
         slot.event == UPDATE && (!list_awaits(&[JOIN]) || list_awaits(&DEPARTURES))
     }
 
-    /// Returns the round of the earliest departure that no join has followed.
+    /// Returns the round of the earliest departure that no join has followed. This agent's own leave
+    /// counts as the first of all, because joins could use up the time that its stop leaves.
     fn gone_since(&self) -> Option<u64> {
         let gone = self.0.iter().filter(|(slot, _)| self.is_still_gone(**slot));
-        gone.map(|(_, line)| line.round).min()
+        gone.map(|(_, line)| {
+            let is_own_leave = line.member.is_me && line.member.state == State::Left;
+            if is_own_leave { 0 } else { line.round }
+        })
+        .min()
     }
 
     /// Returns the round and the handler of each departure that a join has followed. An empty turn

@@ -93,3 +93,19 @@ async fn update_does_not_overtake_the_first_join_of_its_list() {
     assert_eq!(queue.batch_after("join b, update b, failed x"), "failed x");
     assert_eq!(queue.batch_after(""), "leave b, join b, update b");
 }
+
+#[tokio::test]
+async fn own_leave_does_not_wait_for_joins() {
+    // A member that only stops matching a filter leaves too, but is still alive.
+    for (state, expected) in [
+        (State::Left, "leave me, join a"),
+        (State::Alive, "join a, leave me"),
+    ] {
+        let view = started(|config| config.name("me")).view();
+        let mut me = view.me().unwrap().clone();
+        me.state = state;
+        let mut queue = Queue::new();
+        queue.members.insert("me".to_owned(), Arc::new(me));
+        assert_eq!(queue.batch_after("join a, leave me"), expected);
+    }
+}

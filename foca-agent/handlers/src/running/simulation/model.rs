@@ -225,13 +225,16 @@ impl Model {
     }
 
     /// Returns the joins that arrived after a member that is still gone had departed, and asserts
-    /// that none of them overtakes such a departure.
+    /// that none of them overtakes such a departure. Beside the agent's own leave, all are late.
     fn check_late_joins(&self, lines: &[Line]) -> Vec<Line> {
         let departures = self.owed.iter().filter(|it| self.is_still_gone(it.0));
         let first = departures.filter_map(|(_, gone)| gone.first()).min();
+        let has_left = self.owed.keys().any(|(_, event, member)| {
+            *event == LEAVE && member.1 == super::addr(1, 1) && !self.holders.contains_key(member)
+        });
         let mut late = Vec::new();
         for (line, gone) in &self.owed {
-            if line.1 == JOIN && first.is_some() && gone.first() >= first {
+            if line.1 == JOIN && (has_left || first.is_some() && gone.first() >= first) {
                 late.push(line.clone());
             }
         }
