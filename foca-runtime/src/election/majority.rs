@@ -84,7 +84,7 @@ impl<I: Addressable> ElectionState<I> {
         for campaign in self.campaigns.iter_mut() {
             if (campaign.is_shut_out || campaign.voters.are_too_few())
                 && self.handover.is_settled()
-                && campaign.log.admit(context.now)
+                && campaign.wait_log.admit(context.now)
                 && let Some(wait) = campaign.describe_wait(context, &self.reachability)
             {
                 tracing::warn!("the election has no leader: {wait}");
