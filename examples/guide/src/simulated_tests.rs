@@ -86,7 +86,7 @@ fn only_counters_share_their_leader_hash() -> Result<()> {
     let hash = |node: &Handle| {
         let text = node.prometheus();
         let mut lines = text.lines();
-        lines.find_map(|line| Some(line.strip_prefix("foca_leader_hash ")?.to_owned()))
+        lines.find_map(|line| Some(line.strip_prefix("foca_job_leader_hash")?.to_owned()))
     };
     let mut sim = Simulation::new(42);
     let (first, second) = (start_host(&mut sim, 1)?, start_host(&mut sim, 2)?);
@@ -94,7 +94,15 @@ fn only_counters_share_their_leader_hash() -> Result<()> {
         let config = config.cluster("guide").seeds([addr(1)]);
         config.tags([("role", "mailer")])
     })?;
-    let _election = mailer.election(|it| it.tag("role") == "mailer").majority();
+    let mailers = |node: &Handle| node.election(|it| it.tag("role") == "mailer").majority();
+    let job = async |_| Result::Ok(());
+    sim.block_on(addr(3), async {
+        drop(tokio::spawn(
+            mailers(&mailer).every("reset", SECOND, SECOND, job),
+        ));
+    });
+    // Observing another election must not set a counter apart.
+    let _observer = mailers(&second);
     assert_eq!(hash(&first), None);
 
     sim.run_for(20 * SECOND);

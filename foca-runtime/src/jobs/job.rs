@@ -147,6 +147,10 @@ impl<I> Job<I> {
         &self.name
     }
 
+    pub(crate) fn election(&self) -> Weak<ElectionSpec<I>> {
+        self.election.clone()
+    }
+
     /// Returns the period in seconds.
     pub(crate) const fn period(&self) -> u64 {
         self.backlog.period
