@@ -230,7 +230,7 @@ impl Model {
         let departures = self.owed.iter().filter(|it| self.is_still_gone(it.0));
         let first = departures.filter_map(|(_, gone)| gone.first()).min();
         let has_left = self.owed.keys().any(|(_, event, member)| {
-            *event == LEAVE && member.1 == super::addr(1, 1) && !self.holders.contains_key(member)
+            *event == LEAVE && member.1 == addr(1, 1) && !self.holders.contains_key(member)
         });
         let mut late = Vec::new();
         for (line, gone) in &self.owed {
