@@ -124,6 +124,7 @@ fn select_one(handle: &Handle, selector: &str) -> Result<Vec<Arc<MemberView>>, P
 
     let matching = handle
         .view()
+        .with_departed()
         .roster()
         .filter(|member| matches_member(&selector, member));
     let (active, mut departed): (Vec<_>, Vec<_>) =
@@ -167,7 +168,7 @@ fn select_matching(
     state: Option<Departure>,
 ) -> Result<Vec<Arc<MemberView>>, Problem> {
     let filters = parse_filters(filters)?;
-    let roster: Vec<_> = handle.view().roster().collect();
+    let roster: Vec<_> = handle.view().with_departed().roster().collect();
     let tags = roster.iter().map(|member| member.iter_tags());
     // Stricter than a query, because forgetting every departed member would hide real crashes.
     if let Some(finding) = check_filters(&filters, tags.clone())

@@ -15,7 +15,7 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
             removed.extend(handle.forget_member(&name, &id));
         }
     } else if let Some(id) = forgotten(&event.name, &event.payload) {
-        let view = handle.view();
+        let view = handle.view().with_departed();
         // Other members may have departed at that address before.
         let is_listed = view.gone().any(|member| member.id == id);
         let members = view.roster().chain(handle.diagnostics().expected_members);
