@@ -4,9 +4,10 @@ use std::io;
 use std::net::SocketAddr;
 
 use foca_agent_os::error::Failure;
+use foca_agent_os::node::spawn_node;
 use foca_runtime_tokio::error::{MetaError, StartError};
 use foca_runtime_tokio::io::BoundSockets;
-use foca_runtime_tokio::{Handle, NodeConfig, TokioSockets, Transports, register, spawn};
+use foca_runtime_tokio::{Handle, NodeConfig, TokioSockets, Transports, register};
 use tokio::task::JoinHandle;
 
 /// A node that runs until it is stopped.
@@ -19,7 +20,7 @@ pub struct Member {
 impl Member {
     /// Starts a node on `socket`, and spawns its driver.
     pub fn start(config: NodeConfig, socket: TokioSockets) -> Result<Self, Failure> {
-        let (handle, driver) = spawn(socket, config).map_err(start_failure)?;
+        let (handle, driver) = spawn_node(socket, config).map_err(start_failure)?;
         Ok(Self { handle, driver })
     }
 

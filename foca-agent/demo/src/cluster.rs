@@ -6,6 +6,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use foca_agent_os::error::Failure;
+use foca_agent_os::node::spawn_node;
 use foca_agent_os::tasks::spawn;
 use foca_runtime_tokio::io::BoundSockets;
 use foca_runtime_tokio::{
@@ -92,8 +93,8 @@ impl Cluster {
                 zone_for(index).to_owned(),
             )]))
             .seeds(self.slots.first().map(|first| first.addr));
-        let (handle, driver) = foca_runtime_tokio::spawn(socket, config)
-            .map_err(|error| Failure::Running(error.to_string()))?;
+        let (handle, driver) =
+            spawn_node(socket, config).map_err(|error| Failure::Running(error.to_string()))?;
         spawn(forward_events(
             index,
             handle.clone(),

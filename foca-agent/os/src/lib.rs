@@ -16,6 +16,7 @@ pub mod file;
 pub mod hung_files;
 pub mod logging;
 pub mod mutex;
+pub mod node;
 #[cfg(unix)]
 pub mod process;
 pub mod signals;
