@@ -144,7 +144,8 @@ def test_default_is_copied_once_and_stays_until_a_purge(host: Host) -> None:
 def test_linked_directory_outlasts_upgrade_and_purge(host: Host, release: str) -> None:
     target = host.root / "srv/foca"
     target.mkdir(parents=True)
-    (host.root / "etc").mkdir(exist_ok=True)
+    # dpkg would remove an empty /etc, which no real host has.
+    write(host.root / "etc/hostname", "db1\n")
     host.config.parent.symlink_to("../srv/foca")
     host.install(release)
     host.config.write_text(EDITED)
