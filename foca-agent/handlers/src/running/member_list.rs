@@ -56,7 +56,7 @@ pub(crate) async fn run(runner: &Runner) {
         let _ = timeout(AGREEMENT_TIMEOUT, agreed).await;
     }
 
-    let mut updates = runner.handle.watch();
+    let mut updates = runner.handle.watch().with_departed();
     let mut failures = 0;
     let mut has_warned = false;
     let mut _fault = None;
@@ -131,9 +131,10 @@ async fn next_change(handler: &Handler, updates: &mut Updates) -> Option<()> {
 mod tests {
     use std::fs;
     use std::net::UdpSocket;
+    use std::time::SystemTime;
 
     use foca_agent_support::{alone, started, with_timeout};
-    use foca_runtime_tokio::Handle;
+    use foca_runtime_tokio::{Handle, NodeId};
 
     use super::*;
     use crate::spec::parse_handler;
@@ -179,6 +180,36 @@ mod tests {
         tokio::select! {
             () = run(&runner) => panic!("the handler task exited"),
             done = timeout(Duration::from_secs(20), joined) => done.expect("the list arrives"),
+        }
+    }
+
+    /// An election by majority lists a failed member beyond its retention in the same way.
+    #[tokio::test]
+    async fn list_follows_a_departed_member_that_is_only_listed() {
+        let handle = started(|config| config.retain_failed(Duration::from_secs(600)));
+        let failed = NodeId::starting_now(([127, 0, 0, 1], 1).into());
+        assert!(handle.remember(&failed, SystemTime::now(), [("name", "db3")]));
+        let temporary = tempfile::tempdir().expect("a directory");
+        let out = temporary.path().join("out");
+        let handler = parse_handler(&format!("members=cat >> {out:?}")).expect("valid");
+        let runner = Runner::new(handler, &handle, None);
+
+        let latest_lists_it = async |expected: bool| loop {
+            let text = fs::read_to_string(&out).unwrap_or_default();
+            let latest = text.strip_suffix('\n').and_then(|it| it.lines().last());
+            if latest.is_some_and(|list| list.contains("db3") == expected) {
+                return;
+            }
+            sleep(Duration::from_millis(10)).await;
+        };
+        let forgotten = async {
+            latest_lists_it(true).await;
+            assert!(handle.forget(&failed));
+            latest_lists_it(false).await;
+        };
+        tokio::select! {
+            () = run(&runner) => panic!("the handler task exited"),
+            done = timeout(Duration::from_secs(20), forgotten) => done.expect("the list changes"),
         }
     }
 
