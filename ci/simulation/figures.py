@@ -331,7 +331,7 @@ def no_tolerance() -> Rows:
 
 
 @sentence(
-    "docs/METADATA.md",
+    "docs/ELECTIONS.md",
     "from {} B/s, as with an hourly one, to {} B/s, and fifty such jobs to {} B/s",
     is_slow=True,
 )

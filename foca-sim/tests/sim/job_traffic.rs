@@ -33,7 +33,7 @@ fn bytes_per_second(jobs: usize, period: Duration) -> u64 {
 }
 
 #[test]
-#[ignore = "prints the figures of docs/METADATA.md"]
+#[ignore = "prints the figures of docs/ELECTIONS.md"]
 fn measure() {
     let [hourly, one, fifty] = [(1, 3_600), (1, 1), (50, 1)]
         .map(|(jobs, seconds)| bytes_per_second(jobs, seconds * SECOND));

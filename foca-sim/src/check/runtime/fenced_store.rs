@@ -2,7 +2,7 @@
 
 use foca_runtime::Leadership;
 
-/// A database row protected by a fencing token, as in `docs/METADATA.md`.
+/// A database row protected by a fencing token, as in `docs/ELECTIONS.md`.
 #[derive(Default)]
 pub(super) struct Store {
     token: u64,

@@ -14,7 +14,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const FAILOVER_WITHIN: Duration = Duration::from_secs(60);
 
 /// Returns how long a leader may keep leading after a partition puts it on a side with only
-/// `minority` members. `docs/METADATA.md` specifies this limit.
+/// `minority` members. `docs/ELECTIONS.md` specifies this limit.
 fn minority_leads_within(minority: u16) -> Duration {
     SECOND * (2 * u32::from(minority) + 3)
 }
