@@ -34,8 +34,9 @@ pub enum ClientAction {
     Event(EventOptions),
     /// Remove failed or departed members from the member lists of all agents.
     ///
-    /// This only edits the lists. Agents still try to reconnect to a failed member's address for a
-    /// day, and it can rejoin.
+    /// Elections by majority stop counting them, also in applications, so forget only hosts that
+    /// are gone. Agents still try to reconnect to a failed member's address for a day, and it can
+    /// rejoin.
     Forget(ForgetOptions),
     /// Show or change the tags of a running agent.
     Tags(TagsOptions),
@@ -237,7 +238,7 @@ pub struct EventOptions {
 
 #[derive(Args, Debug)]
 pub struct ForgetOptions {
-    /// Name or address of a member that is down or has left, or filters such as role=worker to
+    /// Names or addresses of members that are down or have left, or filters such as role=worker to
     /// select all such members that match.
     #[arg(value_name = "MEMBER|FILTER", required_unless_present = "state")]
     pub(crate) selectors: Vec<String>,
