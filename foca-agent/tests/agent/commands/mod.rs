@@ -3,6 +3,7 @@
 mod control;
 mod demo;
 mod embedded;
+mod forget;
 mod isolated;
 mod keys;
 mod lead;

@@ -1,0 +1,123 @@
+//! `foca-agent forget` against an application that waits for a majority, and never reads its events.
+
+use std::net::SocketAddr;
+use std::thread::{self, JoinHandle};
+
+use foca_runtime_support::ports::reserve;
+use foca_runtime_tokio::{Addresses, Election, join};
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::oneshot;
+
+use crate::support::client::{TestCluster, cli, cli_output};
+use crate::support::harness::{TIMEOUT, wait_until};
+
+/// The last three fail. Their names would confuse a reader that splits the event at quotes.
+const NAMES: [&str; 5] = ["a", "b", r"c\", r#"d","127.0.0.1:1#9"#, "é]]"];
+
+/// Replicas in one thread. Once it has stopped, their sockets stay open, as if the host were gone.
+struct Host {
+    replicas: Vec<Election>,
+    stop: oneshot::Sender<()>,
+    thread: JoinHandle<Runtime>,
+}
+
+impl Host {
+    fn start(cluster: &str, members: &[(&str, SocketAddr)], seeds: &[SocketAddr]) -> Self {
+        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.expect("a runtime");
+        let mut replicas = Vec::new();
+        for (name, addr) in members {
+            let addrs = Addresses::new().bind(&addr.to_string());
+            let joining = join(addrs.expect("an address"), |config| {
+                let config = config.cluster(cluster).seeds(seeds.to_vec());
+                config.name(*name).tags([("role", "worker")])
+            });
+            let (node, _) = runtime.block_on(joining).expect("a node");
+            replicas.push(node.election(|it| it.tag("role") == "worker").majority());
+        }
+
+        let (stop, stopped) = oneshot::channel();
+        let thread = thread::spawn(move || {
+            let _ = runtime.block_on(stopped);
+            runtime
+        });
+        Self {
+            replicas,
+            stop,
+            thread,
+        }
+    }
+
+    fn wait_for_leader(&self, quorum: usize) {
+        let is_settled = |it: &Election| it.quorum() == quorum && it.leader().is_some();
+        wait_until(TIMEOUT, "all see a leader", || {
+            self.replicas.iter().all(is_settled).then_some(())
+        });
+    }
+
+    /// Stops the `other` host. Returns its runtime, and the command that this host then advises.
+    fn outlive(&self, other: Self) -> (Runtime, String) {
+        self.wait_for_leader(3);
+        drop(other.stop);
+        let stopped = other.thread.join().expect("no panic");
+
+        let command = |replica: &Election| {
+            let command = replica.waiting_for()?.split('`').nth(1)?.to_owned();
+            (command.split(' ').count() == 5).then_some(command)
+        };
+        let command = wait_until(3 * TIMEOUT, "both wait for three", || {
+            command(&self.replicas[0]).and_then(|_| command(&self.replicas[1]))
+        });
+        (stopped, command)
+    }
+}
+
+/// Returns a seed, a host with two replicas, and one with three.
+fn start_application(cluster: &str) -> (String, Host, Host) {
+    let members = NAMES.map(|name| (name, reserve(([127, 0, 0, 1], 0).into())));
+    let seeds = members.map(|(_, addr)| addr);
+    let hosts = [&members[..2], &members[2..]];
+    let [kept, lost] = hosts.map(|members| Host::start(cluster, members, &seeds));
+    (seeds[0].to_string(), kept, lost)
+}
+
+#[test]
+fn advised_command_works_on_an_agent_that_started_after_the_failure() {
+    let (seed, kept, lost) = start_application("forget-late");
+    let (_stopped, command) = kept.outlive(lost);
+
+    let cluster = TestCluster::new("forget-late");
+    let (_agent, socket) = cluster.start("late", &["-a", &seed]);
+    assert_eq!(cli(&socket, "wait 3 --timeout 20s").0, 0);
+    let arguments = command.strip_prefix("foca-agent ").expect(&command);
+    let (code, _, notes) = cli_output(&socket, arguments);
+    assert_eq!((code, notes.lines().count()), (0, 3), "{notes}");
+    kept.wait_for_leader(1);
+}
+
+#[test]
+fn list_with_hostile_names_ends_the_wait() {
+    let (seed, kept, lost) = start_application("forget-names");
+    let cluster = TestCluster::new("forget-names");
+    let (_agent, socket) = cluster.start("early", &["-a", &seed]);
+    assert_eq!(cli(&socket, "wait 5 role=worker --timeout 20s").0, 0);
+    let _stopped = kept.outlive(lost);
+
+    wait_until(3 * TIMEOUT, "the agent lists three as down", || {
+        (cli(&socket, "members --state down").1.lines().count() == 3).then_some(())
+    });
+    assert_eq!(cli_output(&socket, "forget --state down").0, 0);
+    kept.wait_for_leader(1);
+}
+
+#[test]
+fn more_addresses_than_the_event_queue_holds_are_forgotten() {
+    let cluster = TestCluster::new("forget-many");
+    let (a, socket) = cluster.start("a", &[]);
+    let _b = cluster.start("b", &["-a", &a.addr.to_string()]);
+    assert_eq!(cli(&socket, "wait 2 --timeout 20s").0, 0);
+
+    let addrs = Vec::from_iter((1..=150).map(|port| format!("127.0.0.9:{port}")));
+    let (code, _, notes) = cli_output(&socket, &format!("forget {}", addrs.join(" ")));
+    assert_eq!((code, notes.lines().count()), (0, 150), "{notes}");
+}
