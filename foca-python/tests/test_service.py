@@ -1,0 +1,143 @@
+"""The example of an autoscaled service, with real processes."""
+
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import threading
+import time
+import urllib.error
+import urllib.request
+from collections.abc import Callable
+from importlib.metadata import version
+from pathlib import Path
+
+import pytest
+from conftest import Program
+from foca_cluster import blocking
+from loopback import OWN_ADDR, OWN_HOST
+
+EXAMPLE = Path(__file__).parents[1] / "examples/service.py"
+
+
+class Replica:
+    def __init__(self, run: Callable[..., Program], **env: str) -> None:
+        settings = [f"{key}={value}" for key, value in {"DRAIN_SECONDS": "2", **env}.items()]
+        uvicorn = ["uvicorn", "--app-dir", str(EXAMPLE.parent), "--port", "0", "--no-access-log"]
+        self.process = run("env", *settings, sys.executable, "-m", *uvicorn, "service:app")
+        assert self.process.stderr is not None
+        urls = (url for line in self.process.stderr for url in re.findall(r"http://[\d.:]+", line))
+        self.url = next(urls)
+        self.lines: list[str] = []
+        self.reader = threading.Thread(target=self.lines.extend, args=[self.process.stdout])
+        self.reader.start()
+
+    def get(self, path: str) -> tuple[int, str]:
+        try:
+            with urllib.request.urlopen(self.url + path, timeout=30) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code, error.read().decode()
+
+    def shards(self) -> list[int]:
+        return json.loads(self.get("/shards")[1])
+
+    def ticks(self) -> list[int]:
+        return [int(line.split()[1]) for line in self.lines if line.startswith("report")]
+
+    def finish(self) -> None:
+        assert self.process.wait(timeout=30) == 0
+        self.reader.join()
+
+
+def until(what: str, predicate: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 40
+    while not predicate():
+        assert time.monotonic() < deadline, what
+        time.sleep(0.05)
+
+
+def until_divided(replicas: list[Replica]) -> None:
+    """Wait until all see the same number of members, and each shard has exactly one owner."""
+
+    def is_divided() -> bool:
+        size = f"\nfoca_view_size {len(replicas)}\n"
+        owned = sorted(shard for replica in replicas for shard in replica.shards())
+        return owned == list(range(32)) and all(size in it.get("/metrics")[1] for it in replicas)
+
+    until(f"{len(replicas)} replicas divide the shards", is_divided)
+
+
+def new_secret(agent: str) -> str:
+    return subprocess.run([agent, "secret"], check=True, capture_output=True, text=True).stdout
+
+
+@pytest.fixture
+def seed() -> str:
+    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+        probe.bind((OWN_HOST, 0))
+        return "{}:{}".format(*probe.getsockname())
+
+
+def test_example_is_short() -> None:
+    assert len(EXAMPLE.read_text().splitlines()) <= 150
+
+
+def test_service_runs_alone_and_drains(run: Callable[..., Program]) -> None:
+    replica = Replica(run, DRAIN_SECONDS="5")
+    until_divided([replica])
+    until("the job runs", replica.ticks)
+    assert replica.get("/readyz")[0] == 200
+    build_info = f'\nfoca_build_info{{version="{version("foca-cluster")}"}} 1\n'
+    assert replica.get("/metrics")[1].count(build_info) == 1
+
+    replica.process.terminate()
+    until("it drains", lambda: replica.get("/readyz")[0] == 503 and not replica.shards())
+    replica.finish()
+    assert {f"shard {n}\n" for n in range(32)} <= set(replica.lines)
+
+
+@pytest.mark.timeout(180)
+def test_service_scales_from_one_to_five_and_back(run: Callable[..., Program], seed: str) -> None:
+    replicas = [Replica(run, SEED=seed, GOSSIP_ADDR=seed)]
+    until_divided(replicas)
+    until("the job runs", replicas[0].ticks)
+    for count in (1, 3):
+        replicas += [Replica(run, SEED=seed, GOSSIP_ADDR=OWN_ADDR) for _ in range(count)]
+        until_divided(replicas)
+        assert len(replicas[0].shards()) < 32
+
+    # The oldest stop first, so the leader changes each time.
+    for first, end in (0, 3), (3, 4):
+        for replica in replicas[first:end]:
+            replica.process.terminate()
+        for replica in replicas[first:end]:
+            replica.finish()
+        until_divided(replicas[end:])
+        until("the next leader runs the job", replicas[end].ticks)
+    replicas[4].process.terminate()
+    replicas[4].finish()
+
+    ticks = sorted(tick for replica in replicas for tick in replica.ticks())
+    assert ticks == list(range(ticks[0], ticks[-1] + 1, 2))
+
+
+def test_service_rereads_its_secret(
+    run: Callable[..., Program], seed: str, agent: str, tmp_path: Path
+) -> None:
+    path = tmp_path / "secret.txt"
+    path.write_text(new_secret(agent))
+    replica = Replica(run, SEED=seed, GOSSIP_ADDR=seed, SECRET_FILE=os.fspath(path))
+    until_divided([replica])
+
+    path.write_text("no secret")
+    assert replica.process.stderr is not None
+    assert any("ValueError" in line for line in replica.process.stderr)
+    path.write_text(secret := new_secret(agent))
+    with blocking.join(OWN_ADDR, seeds=[seed], cluster="web", secret=secret) as node:
+        node.wait_for_members(2, timeout=40)
+    replica.process.terminate()
+    replica.finish()
