@@ -1,4 +1,14 @@
 //! The deployment that a seed simulates: its elections, regions and large values.
+//!
+//! * There are one to three elections with different quorums, and members that observe them, join
+//!   just before their candidacy, or join none.
+//! * A member publishes a tag of up to 60 kB in the same change that makes it a candidate.
+//! * There are up to three regions. Three runs of four have a pause tolerance of 3 or 10 s.
+//! * One seed in six adds 50 devices, except in the checks of liveness. Two of them are the seeds,
+//!   and the others reboot at random.
+//! * One seed in four, never one with devices, starts with a history: 1,100 events, a Lamport clock
+//!   beyond 2^20, and members that departed before and after `forget_after` ago. Its first drill
+//!   restarts two seeds, which send events before the others find them.
 
 use std::collections::BTreeSet;
 
