@@ -1,5 +1,12 @@
 // SPDX-License-Identifier: CC0-1.0
 //! The snapshot file. All its I/O runs on one blocking thread.
+//!
+//! * If the snapshot is damaged, the service refuses to start, and leaves the file unchanged.
+//! * If a periodic save fails, the service logs a warning and retries. If the save at exit fails,
+//!   the exit code is 1.
+//! * Symbolic links in the path are resolved once, at startup.
+//! * An existing file keeps its permissions, and a new one gets mode 600.
+//! * A lock file, `.NAME.lock`, stays next to the snapshot.
 
 use std::fs;
 use std::io::{self, ErrorKind};
