@@ -1,9 +1,18 @@
 #!/usr/bin/env python3
 """Publishes the crates and the Python package from the tag of the current version.
 
-It uploads nothing until every check has passed. After a failure, run it again: it skips what the
-registries have with the same contents. Cargo's token comes from `cargo login`, and that of PyPI
-from UV_PUBLISH_TOKEN.
+It uploads nothing until it has checked that:
+
+* every package has the tag's version and the required metadata, and every crate compiles from its
+  archive;
+* the Python files were built from the tag, according to the `.commit` file beside each, and have no
+  relative links;
+* whatever the registries already have of this version has the same checksum;
+* every release under our names matches a tag, because otherwise the name may have another owner;
+* a PyPI token is set. Only an upload shows whether a token is valid.
+
+After a failure, run it again: it skips what the registries have with the same contents. Cargo's
+token comes from `cargo login`, and that of PyPI from UV_PUBLISH_TOKEN.
 """
 
 import argparse
@@ -264,7 +273,9 @@ def publish(arguments: argparse.Namespace, index: str, work: Path) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("directory", type=Path, help="has the wheels and the source distribution")
     parser.add_argument("--dry-run", action="store_true", help="stop before the first upload")
     parser.add_argument("--no-verify", action="store_true", help="do not compile the crates")

@@ -5,6 +5,17 @@ Each case draws a cluster, a preset, a network, a load of tags and user events, 
 event, which ci/simulation/deployment simulates with each version. Every case must converge, and its
 traffic must then return to the idle rate. A figure that breaks a rule, or is much worse than the
 release's, with the first seed is reported if it does so with most further seeds.
+
+With the `lan` preset on good links, the rules include these:
+
+* If two groups of five or more lose contact for up to four probe periods, almost no member is
+  declared down.
+* A healthy majority has a leader, unless the leader stalls within its pause tolerance.
+* Stalls repeat no tick of `lead`. They lose few ticks, unless hosts keep being declared down.
+
+The exceptions are TRADE_OFFS, which are deliberate and each have a ceiling, and the LIMITS that the
+manual states. `--first N --cases 1` repeats one case, and `--agents 1000` tries a large cluster.
+The gate runs the first 100 of the 400 cases, as the step `deployments`.
 """
 
 import argparse
@@ -428,7 +439,9 @@ def has_failed(number: int, options: argparse.Namespace) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "release", nargs="?", help="the commit to compare with (default: the last release)"
     )
