@@ -84,7 +84,10 @@ def check(docs: Path, options: list[str]) -> None:
     run(build(docs / "examples/guide/src/main.rs", "--test", *options), "--quiet")
 
     programs = {}
-    for page in [docs / "README.md", docs / "docs/METADATA.md", *sorted(docs.glob("*/README.md"))]:
+    # 0.3.0 lacks these pages.
+    newer = filter(Path.exists, [docs / "docs/ELECTIONS.md", docs / "docs/BUSES.md"])
+    readmes = sorted(docs.glob("*/README.md"))
+    for page in [docs / "README.md", docs / "docs/METADATA.md", *newer, *readmes]:
         blocks = re.findall(r"(?ms)^```rust(\S*)\n(.*?)^```", page.read_text(encoding="utf-8"))
         if not blocks:
             continue
