@@ -42,9 +42,9 @@ invariants! {
     /// If joining members can reach each other but are briefly cut off from the cluster, they do
     /// not become ready as a separate cluster.
     Island => "island";
-    /// A member that becomes ready has the metadata tags of all members that were already in the
-    /// cluster. If joining members together fetch over 400 kB from one of them, its tags arrive
-    /// within three seconds instead.
+    /// Without network faults or pauses, a member that becomes ready has the metadata tags of all
+    /// members that started ten seconds before it. If joining members together fetch over 400 kB
+    /// from one of them, its tags arrive within three seconds instead.
     ReadyTags => "ready-tags";
     /// A member whose process is stalled fails its liveness check, whereas a member that is only
     /// partitioned passes the check.
