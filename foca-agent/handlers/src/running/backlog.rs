@@ -204,7 +204,7 @@ impl Backlog {
     ///
     /// A rolling restart behind a slow handler must not remove several servers from a list at once.
     /// So a batch replays only one turn, and starts with the joins that arrived before all its
-    /// departures.
+    /// departures and all waiting reapings.
     pub(crate) fn take_batch(&mut self) -> Vec<Run> {
         let gone_since = self.names.values().filter_map(Lines::gone_since).min();
         let turns: Vec<_> = self.names.values().map(Lines::turn).collect();
@@ -217,6 +217,11 @@ impl Backlog {
         } else {
             self.postponements = 0;
         }
+
+        // A later join may take over a removed member's address, or its role.
+        let waiting = self.names.values().flat_map(|lines| &lines.0);
+        let reapings = waiting.filter(|(slot, _)| slot.event == REAP);
+        let removed_since = reapings.map(|(_, line)| line.round).chain(gone_since).min();
 
         let mut inputs: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (lines, turn) in self.names.values_mut().zip(&turns) {
@@ -232,10 +237,9 @@ impl Backlog {
                 if let Some(line) = lines.0.remove(&slot)
                     && self.handlers[handler].subscribes_to(event)
                 {
-                    // A later join may take over a departed member's address, or its role.
                     let is_first = event == JOIN
                         && !has_removal
-                        && gone_since.is_none_or(|round| line.round < round);
+                        && removed_since.is_none_or(|round| line.round < round);
                     let rank = MEMBER_EVENTS.iter().position(|it| *it == event);
                     let input = inputs.entry((!is_first, rank, event, handler)).or_default();
                     input.push(line.member);

@@ -56,6 +56,20 @@ async fn only_joins_from_before_all_departures_go_first() {
 }
 
 #[tokio::test]
+async fn only_joins_from_before_all_reapings_go_first() {
+    for (changes, expected) in [
+        ("join a, reap b", "join a, reap b"),
+        ("reap b, join a", "reap b, join a"),
+        ("join a, reap b, join c", "join a, reap b, join c"),
+        ("reap c, join a, reap b", "reap b, reap c, join a"),
+        ("reap c, join a, leave b", "leave b, reap c, join a"),
+        ("leave b, join a, reap c", "leave b, reap c, join a"),
+    ] {
+        assert_eq!(Queue::new().batch_after(changes), expected, "{changes}");
+    }
+}
+
+#[tokio::test]
 async fn update_does_not_wait_for_a_replay() {
     let mut queue = Queue::new();
     let rollout = "leave a, join a, leave b, join b, update b";

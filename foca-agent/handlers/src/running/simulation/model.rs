@@ -132,8 +132,9 @@ impl Model {
                 }
             }
         }
-        for ((handler, _, member), gone) in &mut self.owed {
-            if !is_listed(&earlier, *handler, member) || !is_listed(&holders, *handler, member) {
+        for ((handler, event, member), gone) in &mut self.owed {
+            let is_in = |holders| is_listed(holders, *handler, member);
+            if *event == REAP || !is_in(&earlier) || !is_in(&holders) {
                 gone.insert(number);
             }
         }
@@ -224,11 +225,12 @@ impl Model {
         is_departure(event) && !is_listed(&self.holders, *handler, member)
     }
 
-    /// Returns the joins that arrived after a member that is still gone had departed, and asserts
-    /// that none of them overtakes such a departure. Beside the agent's own leave, all are late.
+    /// Returns the joins that arrived after a reaping, or after a member that is still gone had
+    /// departed. Asserts that they overtake neither. Beside the agent's own leave, all are late.
     fn check_late_joins(&self, lines: &[Line]) -> Vec<Line> {
-        let departures = self.owed.iter().filter(|it| self.is_still_gone(it.0));
-        let first = departures.filter_map(|(_, gone)| gone.first()).min();
+        let is_removal = |line: &Line| line.1 == REAP || self.is_still_gone(line);
+        let removals = self.owed.iter().filter(|it| is_removal(it.0));
+        let first = removals.filter_map(|(_, gone)| gone.first()).min();
         let has_left = self.owed.keys().any(|(_, event, member)| {
             *event == LEAVE && member.1 == addr(1, 1) && !self.holders.contains_key(member)
         });
@@ -240,7 +242,7 @@ impl Model {
         }
 
         let mut from_first_late = lines.iter().skip_while(|it| !late.contains(it));
-        let overtaken = from_first_late.find(|it| self.is_still_gone(it));
+        let overtaken = from_first_late.find(|it| is_removal(it));
         assert!(
             overtaken.is_none() || !self.skipped.is_empty(),
             "order: a later join overtakes {overtaken:?}"
