@@ -37,6 +37,8 @@ pub(crate) struct RunOutput {
     pub(crate) outcome: Outcome,
     /// The exit code or, if a signal killed the command, 128 plus the signal number, as in a shell.
     pub(crate) code: i32,
+    /// Whether the agent has sent the command SIGTERM.
+    pub(crate) is_terminated: bool,
     /// The first bytes of stdout, or nothing if stdout was not captured.
     pub(crate) stdout: Vec<u8>,
     /// The last [`STDERR_BYTES_MAX`] bytes of stderr.
@@ -87,6 +89,7 @@ pub(crate) async fn run(
             outcome: Outcome::Failed,
             // The exit code that shells use for a command that cannot be executed.
             code: 126,
+            is_terminated: false,
             stdout: Vec::new(),
             stderr: error.to_string().into(),
         })
@@ -162,6 +165,7 @@ async fn try_run(
     Ok(RunOutput {
         outcome,
         code,
+        is_terminated: group.is_terminated(),
         stdout: stdout_head,
         stderr: stderr_tail,
     })

@@ -240,6 +240,8 @@ impl Runner {
         let stderr = stderr_suffix(&output.stderr);
         match output.outcome {
             Outcome::Succeeded | Outcome::Dropped => debug!("handler {handler} finished{stderr}"),
+            // `Self::run` has warned already.
+            Outcome::Failed if output.is_terminated => debug!("handler {handler} exited{stderr}"),
             Outcome::Failed => warn!(
                 "handler {handler} failed with exit code {}{stderr}",
                 output.code

@@ -198,6 +198,7 @@ fn stop_lets_handlers_continue_and_logs_the_lost_runs() {
     ] {
         assert_eq!(log.matches(lost).count(), 1, "{lost}: {log}");
     }
+    assert!(!log.contains("exit code"), "{log}");
 }
 
 /// Stops an agent while its handler runs `script`, which must create the file `started`. Returns the
@@ -217,7 +218,17 @@ fn stop_during(test: &str, script: &str) -> PathBuf {
     let (code, log) = agent.wait_for_exit(TIMEOUT);
     assert_eq!(code, Some(0), "{log}");
     assert!(log.contains("is terminated for member-join"), "{log}");
+    assert_eq!(log.matches("WARN handler").count(), 1, "{log}");
     directory
+}
+
+#[test]
+fn handler_that_another_process_terminates_has_failed() {
+    let directory = directory("handler-killed");
+    let mut run = command(&["run", "127.0.0.1:0", "--control=none"]);
+    run.arg("--handler=member-join=kill $$");
+    let agent = Agent::spawn(run, directory.join("list"));
+    agent.wait_for_line("failed with exit code 143");
 }
 
 #[test]

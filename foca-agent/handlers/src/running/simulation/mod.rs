@@ -70,6 +70,7 @@ pub(super) fn succeeded() -> RunOutput {
     RunOutput {
         outcome: Outcome::Succeeded,
         code: 0,
+        is_terminated: false,
         stdout: Vec::new(),
         stderr: Vec::new(),
     }
