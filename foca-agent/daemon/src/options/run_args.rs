@@ -321,10 +321,10 @@ impl FromStr for Quorum {
     }
 }
 
-/// Refuses a URL, a list or a pattern, which would match no `Host` header.
+/// Refuses an empty name, a URL, a list or a pattern, which would match no `Host` header.
 fn parse_http_host(text: &str) -> Result<String, &'static str> {
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "-._:[]".contains(char);
-    if text.chars().all(is_allowed) {
+    if !text.is_empty() && text.chars().all(is_allowed) {
         Ok(text.to_owned())
     } else {
         Err("expected one host name in ASCII, such as db1.example; repeat the option for more")

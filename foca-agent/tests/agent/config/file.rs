@@ -133,6 +133,8 @@ fn http_host_is_one_name() {
         ("db1.example", true),
         ("db_1-a:7947", true),
         ("[fd00::1]:7947", true),
+        ("a", true),
+        ("", false),
         ("http://db1.example", false),
         ("db1,db2", false),
         ("db1 db2", false),
