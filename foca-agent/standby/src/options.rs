@@ -45,7 +45,8 @@ impl StandbyOptions {
 
         let mut run = [&["run".into()], options].concat();
         let line = [&["foca-agent".into()], &run[..]].concat();
-        let mut agent = AgentOptions::parse(line).map_err(|it| with_own_usage(it, root()))?;
+        let mut agent = AgentOptions::parse_with_advice(line, "more than half of the hosts")
+            .map_err(|it| with_own_usage(it, root()))?;
 
         // A stall stops the service regardless, so a tolerance would only delay the failover.
         if agent.profile == Profile::Lan && agent.tuning.pause_tolerance.is_none() {

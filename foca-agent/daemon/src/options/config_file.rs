@@ -483,12 +483,12 @@ pub(crate) fn missing_option(error: &clap::Error) -> Option<&str> {
 
 /// Rewords clap's error about a missing argument as a key missing from the config file at `path`.
 /// Returns `None` for any other error.
-pub(crate) fn missing_key(path: &Path, error: &clap::Error) -> Option<String> {
+pub(crate) fn missing_key(path: &Path, error: &clap::Error, quorum_advice: &str) -> Option<String> {
     let name = missing_option(error)?;
     if name == "quorum" {
         return Some(format!(
-            "{}: quorum is missing: add quorum = N above the first table, where N is more than \
-             half of the candidates, or quorum = \"majority\" if their number varies",
+            "{}: quorum is missing: add quorum = N above the first table, where N is \
+             {quorum_advice}",
             path.display()
         ));
     }
@@ -526,13 +526,13 @@ mod tests {
 
     use super::*;
     use crate::options::effective_settings::Settings;
-    use crate::options::parse::lenient;
+    use crate::options::parse::{QUORUM_ADVICE, lenient};
     use crate::tags::Tags;
 
     /// Parses a config file with the given `run` arguments. Errors start with `LINE:COLUMN`.
     fn load(text: &str, line: &[&str]) -> Result<ConfigFile, String> {
         let line = ["foca-agent", "run"].iter().chain(line);
-        let command = lenient();
+        let command = lenient(QUORUM_ADVICE);
         let given = command.clone().try_get_matches_from(line).expect("valid");
         let given = given.subcommand_matches("run").expect("the run command");
         parse(Path::new("c"), text, given, &command).map_err(|error| {
@@ -743,7 +743,7 @@ mod tests {
 
     #[test]
     fn printed_settings_round_trip_and_corrupt_files_do_not_panic() {
-        let command = lenient();
+        let command = lenient(QUORUM_ADVICE);
         let run = command.find_subcommand("run").unwrap();
         for seed in 0..40 {
             let mut random = Generator::new(seed);

@@ -173,6 +173,7 @@ pub(crate) fn option_for_term(term: &str) -> Option<&'static str> {
     match term {
         "seed" | "seeds" => Some("announce"),
         "preset" => Some("profile"),
+        "majority" => Some("quorum"),
         _ => None,
     }
 }

@@ -14,18 +14,21 @@ use foca_agent_os::hung_files::watch_blocking;
 use crate::options::config_file;
 use crate::options::config_file::ConfigFile;
 use crate::options::effective_settings::{BIND, BIND_ADDR, Settings, option_for_term};
-use crate::options::run_args::AgentOptions;
+use crate::options::run_args::{AgentOptions, Quorum};
 
 /// The name of the subcommand.
 pub const RUN: &str = "run";
 
+/// What the errors of `run` advise as the quorum.
+pub(crate) const QUORUM_ADVICE: &str =
+    "more than half of the candidates, or \"majority\" if their number varies";
+
 /// Adds what clap cannot know to an error of `run`.
-fn explain(mut error: clap::Error) -> clap::Error {
+fn explain(mut error: clap::Error, quorum_advice: &str) -> clap::Error {
     if config_file::missing_option(&error) == Some("quorum") {
-        return invalid(
-            "--election needs --quorum <N>, where N is more than half of the candidates, or \
-             --quorum majority if their number varies",
-        );
+        return invalid(format!(
+            "--election needs --quorum <N>, where N is {quorum_advice}"
+        ));
     }
 
     // For a term of the manual, such as `--seed`, clap suggests only options that are spelt alike.
@@ -41,8 +44,10 @@ fn explain(mut error: clap::Error) -> clap::Error {
 }
 
 /// Inserts the config file's settings into the command line, if `--config` is given.
-fn merge_config_file(line: &mut Vec<OsString>) -> clap::error::Result<Option<ConfigFile>> {
-    let mut command = lenient();
+fn merge_config_file(
+    line: &mut Vec<OsString>,
+    mut command: Command,
+) -> clap::error::Result<Option<ConfigFile>> {
     let given = command.try_get_matches_from_mut(&*line)?;
     if let Some(run) = given.subcommand_matches(RUN)
         && let Some(path) = run.get_one::<PathBuf>("config")
@@ -68,12 +73,17 @@ pub fn invalid(problem: impl Into<String>) -> clap::Error {
 }
 
 /// Returns the clap command with the otherwise deferred arguments of `run` already defined, so that
-/// config keys can be looked up among them.
-pub(crate) fn lenient() -> Command {
+/// config keys can be looked up among them. It is the first to check each value.
+pub(crate) fn lenient(quorum_advice: &'static str) -> Command {
+    let parse_quorum = move |text: &str| {
+        text.parse::<Quorum>()
+            .map_err(|_| format!("expected a whole number that is {quorum_advice}"))
+    };
     Line::command().mut_subcommand(RUN, |deferred| {
         AgentOptions::augment_args(Command::new(RUN))
             // The file may supply what an option requires, so only the merged line is checked.
             .mut_args(|arg| arg.requires(Resettable::<clap::Id>::Reset))
+            .mut_arg("quorum", |arg| arg.value_parser(parse_quorum))
             .about(deferred.get_about().cloned().unwrap_or_default())
             .display_order(deferred.get_display_order())
     })
@@ -97,16 +107,28 @@ pub enum RunAction {
 impl AgentOptions {
     /// Parses `foca-agent run ...`, merged with the config file that `--config` names.
     pub fn parse(line: Vec<OsString>) -> clap::error::Result<Box<Self>> {
-        Self::parse_merged(line).map_err(explain)
+        Self::parse_with_advice(line, QUORUM_ADVICE)
     }
 
-    fn parse_merged(mut line: Vec<OsString>) -> clap::error::Result<Box<Self>> {
-        let file = merge_config_file(&mut line)?;
+    /// Parses like [`parse`](Self::parse), for a command that takes fewer quorums than `run`.
+    /// `quorum_advice` completes "N is".
+    pub fn parse_with_advice(
+        line: Vec<OsString>,
+        quorum_advice: &'static str,
+    ) -> clap::error::Result<Box<Self>> {
+        Self::parse_merged(line, quorum_advice).map_err(|error| explain(error, quorum_advice))
+    }
+
+    fn parse_merged(
+        mut line: Vec<OsString>,
+        quorum_advice: &'static str,
+    ) -> clap::error::Result<Box<Self>> {
+        let file = merge_config_file(&mut line, lenient(quorum_advice))?;
         let mut command = Line::command();
         let mut matches = command.try_get_matches_from_mut(line).map_err(|error| {
             let missing = file
                 .as_ref()
-                .and_then(|file| config_file::missing_key(&file.path, &error));
+                .and_then(|file| config_file::missing_key(&file.path, &error, quorum_advice));
             missing.map_or(error, invalid)
         })?;
         let run = command

@@ -1,6 +1,6 @@
 //! The options of `foca-agent run`.
 
-use std::num::NonZeroUsize;
+use std::num::{NonZeroUsize, ParseIntError};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -309,15 +309,15 @@ pub enum Quorum {
 }
 
 impl FromStr for Quorum {
-    type Err = &'static str;
+    type Err = ParseIntError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        if text == "majority" {
+        // A value from an environment file can end in a space or a CR.
+        let text = text.trim();
+        if text.eq_ignore_ascii_case("majority") {
             return Ok(Self::Majority);
         }
-        let problem = "expected a number from 1, such as 2 for three candidates, or `majority` if \
-            their number varies";
-        text.parse().map(Self::Fixed).map_err(|_| problem)
+        text.parse().map(Self::Fixed)
     }
 }
 

@@ -42,6 +42,7 @@ fn terms_of_the_manual_fail_with_the_name_of_their_option() {
         ("seed", "announce"),
         ("seeds", "announce"),
         ("preset", "profile"),
+        ("majority", "quorum"),
     ] {
         let (flag, joined) = (format!("--{term}"), format!("--{term}=x"));
         for line in [&["run", &flag, "x"][..], &["run", "127.0.0.1:0", &joined]] {
@@ -59,6 +60,47 @@ fn terms_of_the_manual_fail_with_the_name_of_their_option() {
     }
     // Only `run` has these options.
     assert!(!cli(&["members", "--seed"], 2).contains("--announce"));
+}
+
+#[test]
+fn quorum_ignores_case_and_surrounding_space() {
+    let run = ["run", "127.0.0.1:0", "--check", "--election=job"];
+    let check = |quorum, code| cli(&[&run[..], &["--quorum", quorum]].concat(), code);
+    for quorum in [
+        "Majority",
+        "MAJORITY",
+        " majority ",
+        "majority\r",
+        " 3",
+        "3\r",
+    ] {
+        check(quorum, 0);
+    }
+    for quorum in ["", " ", "major ity", "'majority'", "1 2", " 0", "1.5"] {
+        let error = check(quorum, 2);
+        assert!(error.contains("expected a whole number"), "{error}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn run_advises_a_majority_and_standby_does_not() {
+    let file = directory("quorum-advice").join("agent.toml");
+    let config = format!("--config={}", file.display());
+    for (keys, options) in [
+        ("", &["127.0.0.1:0", "--election=job"][..]),
+        ("", &["127.0.0.1:0", "--election=job", "--quorum=most"]),
+        ("election = 'job'", &[&config]),
+        ("election = 'job'\nquorum = 0", &[&config]),
+    ] {
+        std::fs::write(&file, format!("bind = '127.0.0.1:0'\n{keys}")).expect("a file");
+        let error = cli(&[&["run"], options].concat(), 2);
+        assert!(error.contains("majority"), "{error}");
+
+        let error = cli(&[&["standby"], options, &["--", "true"]].concat(), 2);
+        assert!(!error.contains("majority"), "{error}");
+        assert!(error.contains("more than half"), "{error}");
+    }
 }
 
 #[test]
