@@ -248,8 +248,7 @@ fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> 
             }
             warn(locate(format!(
                 "this line is omitted because it sets {SECRET_VARIABLE}, but every other line \
-                 is public: move the secret to another file, and rotate it if an agent before \
-                 0.1.7 has published it"
+                 is public: move the secret to another file"
             )));
             continue;
         }
@@ -357,7 +356,7 @@ mod tests {
             let parsed = parse_file(&format!("{line}\nzone=a"), |text| warnings += &text);
             assert_eq!(parsed, Ok(tags(&[("zone", "a")])), "{line}");
             assert!(
-                warnings.contains("rotate") && !warnings.contains("hunter2"),
+                warnings.ends_with("to another file") && !warnings.contains("hunter2"),
                 "{warnings}"
             );
         }
