@@ -61,6 +61,33 @@ pub(crate) enum Action {
     #[cfg(not(unix))]
     #[command(name = "members", aliases = unix_only::COMMANDS, hide = true)]
     Client(unix_only::ClientOptions),
+    /// Keep a service running on one host, while the others stand by.
+    ///
+    /// This starts an agent of its own, which needs its own port, --election and --quorum. COMMAND
+    /// starts once that has led for 6 s. The service gets SIGTERM 4 s after the agent last
+    /// confirmed that it leads, and SIGKILL at 6 s. On Linux the service is COMMAND and all its
+    /// descendants, and elsewhere its process group. This is not a lock, and has no fencing.
+    ///
+    /// On Linux, a host whose service has ended without that SIGKILL lets the next one start at
+    /// once: before its own ExecStopPost= has run, and up to 2 s before `info` names the new host.
+    /// So cleanup that must come first belongs in the service. Once the new host leads, and until
+    /// its copy is 10 s old, SIGTERM comes after 1 s without confirmation.
+    ///
+    /// Exits with the code of COMMAND or of the agent, whichever ends first, or with 0 if stopped
+    /// while standing by. Exits with 1 if it cannot stop a process, or if COMMAND exits with 0 but
+    /// leaves processes behind. Let a service manager restart it.
+    #[cfg(unix)]
+    #[command(override_usage = "foca-agent standby <OPTIONS>... -- <COMMAND>...")]
+    Standby {
+        /// Options of `foca-agent run`, such as --config FILE. Then `--`, the program to run, and its
+        /// arguments.
+        #[arg(
+            value_name = "OPTIONS",
+            trailing_var_arg = true,
+            allow_hyphen_values = true
+        )]
+        words: Vec<OsString>,
+    },
     /// Generate a cluster secret.
     Secret(SecretOptions),
     /// Check which encryption keys members accept and use, during a key rotation.

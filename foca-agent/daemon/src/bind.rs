@@ -41,7 +41,7 @@ impl Addresses {
         let mut seeds = Vec::new();
         let mut srv_seeds = Vec::new();
         for text in &options.announce {
-            if text.starts_with(srv::PREFIX) {
+            if text.starts_with(address::SRV_PREFIX) {
                 srv::check(ANNOUNCE, text)?;
                 srv_seeds.push(text.clone());
             } else {

@@ -1,7 +1,6 @@
 //! `foca-agent join`: new seeds for a running agent.
 
-use std::net::SocketAddr;
-
+use foca_agent_api::address::normalize;
 use foca_agent_api::responses::{JoinResponse, JoinStatus, SeedReport};
 use foca_agent_os::error::Failure;
 use serde_json::json;
@@ -13,11 +12,8 @@ use crate::output::{print_json, print_text};
 /// Number of seeds per request. One takes up to 8 s, well within the client's timeout.
 const BATCH_LEN: usize = 64;
 
-/// Adds seeds to the agent. `normalize` checks a seed as the agent at that address would.
-pub fn join(
-    options: &JoinOptions,
-    normalize: fn(&str, SocketAddr) -> Result<String, Failure>,
-) -> Result<(), Failure> {
+/// Adds seeds to the agent.
+pub fn join(options: &JoinOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     // The agent checks too, but only this check yields the exit codes of `run`.
     if let Ok(own) = agent.info()?.addr.parse() {

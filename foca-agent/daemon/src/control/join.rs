@@ -9,7 +9,7 @@ use foca_agent_api::responses::{JoinResponse, JoinStatus, SeedReport};
 use foca_agent_os::error::Failure;
 use foca_http::{Body, Problem, json};
 use foca_runtime_tokio::limits::SEEDS_PER_ROUND_MAX;
-use foca_runtime_tokio::{Handle, NodeId, SeedStatus};
+use foca_runtime_tokio::{Handle, SeedStatus};
 use http::Response;
 use serde::Deserialize;
 use tokio::sync::Mutex;
@@ -63,7 +63,7 @@ pub(crate) async fn post_join(handle: &Handle, body: &[u8]) -> Result<Response<B
     let request: JoinRequest = parse_body(body)?;
     let own = handle.identity().socket_addr();
     let all = request.seeds.iter().chain(&request.later);
-    let seeds: Result<Vec<String>, _> = all.map(|text| normalize(text, own)).collect();
+    let seeds: Result<Vec<String>, _> = all.map(|text| check_seed(text, own)).collect();
     let mut seeds = seeds.map_err(|failure| bad_request("bad_seed", failure.to_string()))?;
     check_count(handle, &seeds)?;
     seeds.truncate(request.seeds.len());
@@ -152,19 +152,13 @@ fn check_count(handle: &Handle, seeds: &[String]) -> Result<(), Problem> {
     Err(bad_request("too_many_seeds", message))
 }
 
-/// Checks that a node at address `own` can use the seed, and returns the seed in the canonical form
-/// that [`Handle::seeds`] uses.
-pub fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> {
-    if text.starts_with(srv::PREFIX) {
-        return srv::check("ADDR", text).map(|()| text.to_owned());
+/// Returns the seed in its canonical form, if this agent can use it. A client cannot check the
+/// resolver configuration, because its own may differ.
+fn check_seed(text: &str, own: SocketAddr) -> Result<String, Failure> {
+    if text.starts_with(address::SRV_PREFIX) {
+        srv::check("ADDR", text)?;
     }
-    let seed = address::seed("ADDR", text)?;
-    seed.check(own)
-        .map_err(|error| Failure::bad_seed(text, error))?;
-    Ok(match seed.addr() {
-        Some(addr) => NodeId::new(addr, 0).socket_addr().to_string(),
-        None => seed.to_string(),
-    })
+    address::normalize(text, own)
 }
 
 fn reports(handle: &Handle, seeds: &[String]) -> Vec<SeedReport> {

@@ -5,7 +5,7 @@
 mod election;
 mod events;
 mod isolation;
-pub mod join;
+mod join;
 mod lifecycle;
 mod listener;
 mod query;

@@ -10,6 +10,7 @@ use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use foca_agent_api::address::{SRV_PREFIX, check_srv};
 use foca_agent_os::error::Failure;
 use foca_agent_os::mutex::lock;
 use foca_runtime_tokio::limits::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
@@ -17,9 +18,6 @@ use tracing::warn;
 
 use crate::metrics::SRV_TARGETS_SKIPPED;
 use crate::srv::client::{Client, Record};
-
-/// The prefix that marks a seed as an SRV name, as in Thanos and Loki.
-pub(crate) const PREFIX: &str = "dnssrv+";
 
 /// Time limit for resolving the target hosts of one SRV name. Targets not resolved by then are
 /// skipped until the next lookup of that name.
@@ -32,11 +30,7 @@ const SLOW_TARGET_WAIT: Duration = Duration::from_secs(1);
 /// Fails if an SRV seed is malformed or the system's resolver configuration is unreadable, because
 /// the seed could then never be resolved.
 pub(crate) fn check(argument: &'static str, seed: &str) -> Result<(), Failure> {
-    if !is_valid_name(seed.strip_prefix(PREFIX).unwrap_or(seed)) {
-        let problem =
-            format!("expected a name without a port, such as {PREFIX}_gossip._udp.example.com");
-        return Err(Failure::bad_address(argument, seed, problem));
-    }
+    check_srv(argument, seed)?;
     // An empty list of servers is not fatal, because DHCP may still fill it.
     match Client::from_system() {
         Err(error) if !may_appear_later(&error) => Err(Failure::bad_seed(seed, error)),
@@ -47,7 +41,7 @@ pub(crate) fn check(argument: &'static str, seed: &str) -> Result<(), Failure> {
 /// Fails if one of `seeds` is an SRV name and the system's resolver configuration is missing, which
 /// [`check`] tolerates.
 pub(crate) fn require_config(seeds: &[String]) -> Result<(), Failure> {
-    if let Some(seed) = seeds.iter().find(|seed| seed.starts_with(PREFIX)) {
+    if let Some(seed) = seeds.iter().find(|seed| seed.starts_with(SRV_PREFIX)) {
         Client::from_system().map_err(|error| Failure::bad_seed(seed, error))?;
     }
     Ok(())
@@ -77,17 +71,10 @@ fn current_client() -> io::Result<Client> {
     }
 }
 
-fn is_valid_name(name: &str) -> bool {
-    let name = name.strip_suffix('.').unwrap_or(name);
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    let is_label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed);
-    name.len() <= 253 && name.split('.').all(is_label)
-}
-
 /// Resolves a seed, which is an SRV name or `HOST:PORT`, to its addresses for a socket bound to
 /// `local`. Blocks the calling thread.
 pub(crate) fn resolve(seed: &str, local: SocketAddr) -> io::Result<Vec<SocketAddr>> {
-    let Some(name) = seed.strip_prefix(PREFIX) else {
+    let Some(name) = seed.strip_prefix(SRV_PREFIX) else {
         return Ok(seed.to_socket_addrs()?.collect());
     };
     let mut records = current_client()?.lookup(name)?;
