@@ -1,7 +1,9 @@
 //! Signals of the join handshake that the core reports to its caller.
 
+use crate::Identity;
+use crate::wire::evidence::Evidence;
 use crate::wire::probe_timer::ProbeTimer;
-use crate::{Evidence, Identity, RoundTrip};
+use crate::wire::round_trip::RoundTrip;
 
 /// A step of the join handshake, reported by
 /// [`Foca::take_join_signal`](crate::Foca::take_join_signal).
