@@ -1,6 +1,7 @@
 """Changing the secret of a running member."""
 
 import asyncio
+import os
 import re
 import secrets
 import signal
@@ -9,6 +10,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import foca_cluster
 import pytest
@@ -87,15 +89,67 @@ def test_invalid_secret_raises_the_error_of_join_and_changes_nothing(secret: str
         assert_rejects(node, NEW)
 
 
-@pytest.mark.parametrize("secret", [NEW.encode(), Path(NEW), [NEW]], ids=["bytes", "path", "list"])
-def test_secret_must_be_a_string(secret: object) -> None:
-    with pytest.raises(TypeError):
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("form", ["bytes", "Path", "PathLike"])
+def test_secret_can_be_a_file_or_its_bytes(tmp_path: Path, encoding: str, form: str) -> None:
+    file = tmp_path / "secret.txt"
+    file.write_bytes(f"\ufeff# Z\u00fcrich\r\n{NEW}\r\n".encode(encoding))
+    (entry,) = os.scandir(tmp_path)
+    secret = {"bytes": file.read_bytes(), "Path": file, "PathLike": entry}[form]
+    with blocking.join(ANY, secret=secret) as node:
+        assert_admits(node, NEW)
+    with blocking.join(ANY, secret=OLD) as node:
+        node.set_secret(secret)
+        assert_admits(node, NEW)
+
+
+def refusal(secret: Any, kind: type[Exception]) -> str:
+    """Return the error of both `join` and `set_secret`, which must keep the node's key."""
+    with pytest.raises(kind) as expected:
         blocking.join(ANY, secret=secret)
     with blocking.join(ANY, secret=OLD) as node:
-        with pytest.raises(TypeError) as error:
+        with pytest.raises(kind) as error:
             node.set_secret(secret)
-        assert NEW[8:24] not in str(error.value)
         assert_admits(node, OLD)
+    assert str(error.value) == str(expected.value)
+    assert NEW[8:24] not in repr(error.value)
+    assert error.value.__context__ is None
+    return str(error.value)
+
+
+def test_string_is_never_a_path(tmp_path: Path) -> None:
+    file = tmp_path / "secret.txt"
+    file.write_text(NEW)
+    advice = refusal(str(file), ValueError)
+    assert "names a file, pass it as a `pathlib.Path`" in advice
+    assert refusal(bytes(file), ValueError) == advice
+    # The error does not depend on whether the file exists.
+    assert refusal("letmein", ValueError) == advice
+
+
+def test_path_is_not_advised_for_a_file_or_its_text(tmp_path: Path) -> None:
+    file = tmp_path / "secret.txt"
+    file.write_text("letmein")
+    for secret in (file, f"{NEW}\nletmein", NEW[1:]):
+        error = refusal(secret, ValueError)
+        assert "is not a key" in error
+        assert "Path" not in error
+
+
+def test_unreadable_file_is_named_unless_it_resembles_a_key(tmp_path: Path) -> None:
+    assert "absent.txt" in refusal(tmp_path / "absent.txt", FileNotFoundError)
+    assert "may be a key" in refusal(tmp_path / NEW, FileNotFoundError)
+    (tmp_path / "long.txt").write_text(NEW + "\n" * 65_536)
+    assert "more than 64 KiB" in refusal(tmp_path / "long.txt", OSError)
+
+
+def test_bytes_are_not_a_raw_key() -> None:
+    assert "key.hex()" in refusal(bytes(range(200, 232)), ValueError)
+    assert "is not a key" in refusal(bytes.fromhex(NEW), ValueError)
+
+
+def test_other_types_are_refused() -> None:
+    assert refusal([NEW], TypeError).endswith("or its Path, not list")
 
 
 def test_none_does_not_turn_encryption_off() -> None:
