@@ -23,7 +23,10 @@ EXAMPLE = Path(__file__).parents[1] / "examples/service.py"
 
 
 class Replica:
+    """A process of the example."""
+
     def __init__(self, run: Callable[..., Program], **env: str) -> None:
+        """Start it, and wait until it listens."""
         settings = [f"{key}={value}" for key, value in {"DRAIN_SECONDS": "2", **env}.items()]
         uvicorn = ["uvicorn", "--app-dir", str(EXAMPLE.parent), "--port", "0", "--no-access-log"]
         self.process = run("env", *settings, sys.executable, "-m", *uvicorn, "service:app")
@@ -35,6 +38,7 @@ class Replica:
         self.reader.start()
 
     def get(self, path: str) -> tuple[int, str]:
+        """Return the status and body of a route."""
         try:
             with urllib.request.urlopen(self.url + path, timeout=30) as response:
                 return response.status, response.read().decode()
@@ -43,12 +47,15 @@ class Replica:
                 return error.code, error.read().decode()
 
     def shards(self) -> list[int]:
+        """Return the shards that it works on."""
         return json.loads(self.get("/shards")[1])
 
     def ticks(self) -> list[int]:
+        """Return the ticks that it has run."""
         return [int(line.split()[1]) for line in self.lines if line.startswith("report")]
 
     def finish(self) -> None:
+        """Wait for a clean exit."""
         assert self.process.wait(timeout=30) == 0
         self.reader.join()
 
@@ -64,7 +71,7 @@ def until_divided(replicas: list[Replica]) -> None:
     """Wait until all see the same number of members, and each shard has exactly one owner."""
 
     def is_divided() -> bool:
-        size = f"\nfoca_view_size {len(replicas)}\n"
+        size = f'\nfoca_view_size{{cluster="web"}} {len(replicas)}\n'
         owned = sorted(shard for replica in replicas for shard in replica.shards())
         return owned == list(range(32)) and all(size in it.get("/metrics")[1] for it in replicas)
 
