@@ -90,7 +90,7 @@ async def follow_secret(node: Node) -> None:
     known = None
     while SECRET_FILE:
         if (content := SECRET_FILE.read_bytes()) != known:
-            node.set_secret(content)
+            node.set_secret(SECRET_FILE)
             known = content
         await asyncio.sleep(1)
 

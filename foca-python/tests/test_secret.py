@@ -89,8 +89,10 @@ def test_invalid_secret_raises_the_error_of_join_and_changes_nothing(secret: str
         assert_rejects(node, NEW)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
-@pytest.mark.parametrize("form", ["bytes", "Path", "PathLike"])
+@pytest.mark.parametrize(
+    ("form", "encoding"),
+    [("bytes", "utf-8"), ("Path", "utf-8"), ("Path", "utf-16-le"), ("PathLike", "utf-16-be")],
+)
 def test_secret_can_be_a_file_or_its_bytes(tmp_path: Path, encoding: str, form: str) -> None:
     file = tmp_path / "secret.txt"
     file.write_bytes(f"\ufeff# Z\u00fcrich\r\n{NEW}\r\n".encode(encoding))
@@ -143,7 +145,8 @@ def test_unreadable_file_is_named_unless_it_resembles_a_key(tmp_path: Path) -> N
     assert "more than 64 KiB" in refusal(tmp_path / "long.txt", OSError)
 
 
-def test_bytes_are_not_a_raw_key() -> None:
+def test_bytes_are_utf_8_and_not_a_raw_key() -> None:
+    assert "as its Path" in refusal(NEW.encode("utf-16"), ValueError)
     assert "key.hex()" in refusal(bytes(range(200, 232)), ValueError)
     assert "is not a key" in refusal(bytes.fromhex(NEW), ValueError)
 

@@ -3,6 +3,7 @@
 use foca_core::{Broadcasts, Codec};
 
 use crate::election::member_key::MemberKey;
+use crate::election::quorum::Quorum;
 use crate::notify::lock;
 use crate::{Addressable, Election, Ended, Ring, View};
 
@@ -67,10 +68,11 @@ where
         self.evaluate();
 
         let mut matching = Vec::new();
-        for member in view.iter() {
-            if !member.is_pending() && (self.spec.is_candidate)(member) {
-                matching.push(MemberKey::new(&member.id));
-            }
+        if self.spec.quorum != Quorum::Majority {
+            let members = view
+                .iter()
+                .filter(|it| !it.is_pending() && (self.spec.is_candidate)(it));
+            matching.extend(members.map(|it| MemberKey::new(&it.id)));
         }
         self.node
             .elect(|election, context| election.reaches_quorum(context, &self.spec, &matching))
