@@ -82,7 +82,7 @@ pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>
     let ForgetRequest { member, tag, state } = parse_body(body)?;
     let has_filter = !tag.is_empty() || state.is_some();
     let members = match (&member, has_filter) {
-        (Some(selector), false) => select_one(handle, selector)?,
+        (Some(selector), false) => select_named(handle, selector)?,
         (None, true) => select_matching(handle, &tag, state)?,
         (Some(_), true) | (None, false) => {
             let message = "specify either `member`, or `tag` and `state`";
@@ -92,7 +92,8 @@ pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>
     let events = match member.and_then(|selector| selector.parse().ok()) {
         // Peers that were offline when the member was forgotten may still list it.
         Some(addr) if members.is_empty() => vec![address_event(&NodeId::starting_now(addr))],
-        _ => member_events(&members),
+        // A name would also stand for other addresses, whose hosts may only be cut off.
+        addr => member_events(&members, addr.is_none()),
     };
 
     let mut response = json(&ForgetResponse {
@@ -114,8 +115,8 @@ pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>
     Ok(response)
 }
 
-/// Returns the departed member that `selector` names, or none for an address that is not listed.
-fn select_one(handle: &Handle, selector: &str) -> Result<Vec<Arc<MemberView>>, Problem> {
+/// Returns the departed member of that name, or all those at that address, which may be none.
+fn select_named(handle: &Handle, selector: &str) -> Result<Vec<Arc<MemberView>>, Problem> {
     let addr = selector.parse::<SocketAddr>();
     // Normalize the address, because one address has several spellings.
     let selector = addr
@@ -137,7 +138,7 @@ fn select_one(handle: &Handle, selector: &str) -> Result<Vec<Arc<MemberView>>, P
 
     let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
     match (&departed[..], addr) {
-        ([_], _) => Ok(departed),
+        ([_], _) | ([_, ..], Ok(_)) => Ok(departed),
         ([], _) if !active.is_empty() => {
             let message = format!(
                 "{selector} is active: only members that are down or left can be forgotten"
@@ -206,4 +207,37 @@ fn broadcast(handle: &Handle, event: &NamedEvent) -> Result<(), Problem> {
             unavailable("busy", error.to_string())
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, SystemTime};
+
+    use foca_agent_api::forget::parse_forget_members;
+    use foca_agent_support::{started, with_timeout};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn address_means_all_that_departed_there_and_no_other_of_their_name() {
+        let handle = started(|config| config.retain_departed(Duration::from_secs(60)));
+        let mut events = handle.user_events::<NamedEvent>();
+        let id = |port, generation| NodeId::new(([127, 0, 0, 1], port).into(), generation);
+        for (id, name) in [(id(1, 1), "old"), (id(1, 3), "web"), (id(2, 2), "web")] {
+            assert!(handle.remember(&id, SystemTime::now(), [("name", name)]));
+        }
+
+        for (member, expected, remaining) in [
+            ("127.0.0.1:1", vec![(id(1, 1), ""), (id(1, 3), "")], 1),
+            ("web", vec![(id(2, 2), "web")], 0),
+        ] {
+            let body = serde_json::json!({ "member": member }).to_string();
+            assert!(post_forget(&handle, body.as_bytes()).is_ok(), "{member}");
+            let event = with_timeout(events.next()).await.expect("an event").value;
+            let list = parse_forget_members(&event.name, &event.payload).expect("a list");
+            let list = Vec::from_iter(list.iter().map(|(id, name)| (*id, &**name)));
+            assert_eq!(list, expected);
+            assert_eq!(handle.view().gone().count(), remaining);
+        }
+    }
 }

@@ -62,7 +62,7 @@ mod tests {
                 .filter(|member| !member.is_me)
                 .collect::<Vec<_>>()
         };
-        for event in member_events(&departed()) {
+        for event in member_events(&departed(), true) {
             handle.send_event(&event).expect("short and few enough");
             forget(&handle, &event, &handle.identity());
         }

@@ -57,7 +57,7 @@ async fn forget_sends_the_documented_events() {
     };
     let events = ["_forget_members", "_forget"].map(|name| NamedEvent::new(name, example(name)));
     assert!(handle.remember(&id, SystemTime::now(), [("name", "db2")]));
-    assert_eq!(member_events(&departed()), events[..1]);
+    assert_eq!(member_events(&departed(), true), events[..1]);
     assert_eq!(address_event(&id), events[1]);
 
     forget(&handle, &events[0], &handle.identity());
