@@ -11,6 +11,7 @@ import asyncio
 import logging
 import os
 import signal
+import sys
 from pathlib import Path
 
 import foca_cluster
@@ -19,15 +20,19 @@ from fastapi.responses import PlainTextResponse
 from foca_cluster import Election, Node
 
 SEED = os.environ.get("SEED")
-SECRET_FILE = Path(os.environ["SECRET_FILE"]) if "SECRET_FILE" in os.environ else None
+SECRET_FILE = Path(name) if (name := os.environ.get("SECRET_FILE")) else None
 GOSSIP_ADDR = os.environ.get("GOSSIP_ADDR", "0.0.0.0" if SEED else "127.0.0.1:0")
 DRAIN_SECONDS = float(os.environ.get("DRAIN_SECONDS", "5"))  # Until the load balancer stops.
 SHARDS = 32
 PERIOD = 2
 
+if bool(SEED) != bool(SECRET_FILE):  # A replica without its seed would do all the work again.
+    sys.exit("set both SEED and SECRET_FILE, or neither to run alone")
+
 logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
 log = logging.getLogger("service")
 running: dict[int, asyncio.Task[None]] = {}
+has_had_quorum = asyncio.Event()
 draining = asyncio.Event()
 
 
@@ -80,6 +85,8 @@ async def run_shards(node: Node) -> None:
     """Run this replica's shards. It has none while it drains, or is cut off from the majority."""
     try:
         async for ring in election(node).rings():
+            if ring.owners("", 1):
+                has_had_quorum.set()
             assign({n for n in range(SHARDS) if any(m.is_me for m in ring.owners(str(n), 1))})
     finally:
         assign(set())
@@ -116,10 +123,13 @@ async def shards() -> list[int]:
 
 @app.get("/readyz")
 async def readyz(request: Request) -> str:
-    """Tell the load balancer whether to send requests."""
+    """Tell the load balancer whether to send requests, and a deploy whether to go on."""
     node: Node = request.state.node
-    if reason := "draining" if draining.is_set() else node.not_ready:
-        raise HTTPException(503, reason)
+    if draining.is_set():
+        raise HTTPException(503, "draining")
+    # A replica with a wrong secret must stop the deploy, before it meets a second one.
+    if node.not_ready or not has_had_quorum.is_set():
+        raise HTTPException(503, node.not_ready or "this replica has not met the others")
     return "ready"
 
 

@@ -89,6 +89,13 @@ def seed() -> str:
         return "{}:{}".format(*probe.getsockname())
 
 
+@pytest.fixture
+def secret_file(agent: str, tmp_path: Path) -> Path:
+    path = tmp_path / "secret.txt"
+    path.write_text(new_secret(agent))
+    return path
+
+
 def test_example_is_short() -> None:
     assert len(EXAMPLE.read_text().splitlines()) <= 150
 
@@ -107,12 +114,22 @@ def test_service_runs_alone_and_drains(run: Callable[..., Program]) -> None:
     assert {f"shard {n}\n" for n in range(32)} <= set(replica.lines)
 
 
-def test_service_scales_from_one_to_five_and_back(run: Callable[..., Program], seed: str) -> None:
-    replicas = [Replica(run, SEED=seed, GOSSIP_ADDR=seed)]
+def test_service_refuses_a_secret_without_a_seed(run: Callable[..., Program]) -> None:
+    process = run("env", "SEED=", "SECRET_FILE=secret.txt", sys.executable, str(EXAMPLE))
+    assert process.wait(timeout=30) == 1
+    assert process.stderr is not None
+    assert "set both SEED and SECRET_FILE" in process.stderr.read()
+
+
+def test_service_scales_from_one_to_five_and_back(
+    run: Callable[..., Program], seed: str, secret_file: Path
+) -> None:
+    env = {"SEED": seed, "SECRET_FILE": os.fspath(secret_file)}
+    replicas = [Replica(run, GOSSIP_ADDR=seed, **env)]
     until_divided(replicas)
     until("the job runs", replicas[0].ticks)
     for count in (1, 3):
-        replicas += [Replica(run, SEED=seed, GOSSIP_ADDR=OWN_ADDR) for _ in range(count)]
+        replicas += [Replica(run, GOSSIP_ADDR=OWN_ADDR, **env) for _ in range(count)]
         until_divided(replicas)
         assert len(replicas[0].shards()) < 32
 
@@ -133,17 +150,15 @@ def test_service_scales_from_one_to_five_and_back(run: Callable[..., Program], s
 
 
 def test_service_rereads_its_secret(
-    run: Callable[..., Program], seed: str, agent: str, tmp_path: Path
+    run: Callable[..., Program], seed: str, agent: str, secret_file: Path
 ) -> None:
-    path = tmp_path / "secret.txt"
-    path.write_text(new_secret(agent))
-    replica = Replica(run, SEED=seed, GOSSIP_ADDR=seed, SECRET_FILE=os.fspath(path))
+    replica = Replica(run, SEED=seed, GOSSIP_ADDR=seed, SECRET_FILE=os.fspath(secret_file))
     until_divided([replica])
 
-    path.write_text("no secret")
+    secret_file.write_text("no secret")
     assert replica.process.stderr is not None
     assert any("ValueError" in line for line in replica.process.stderr)
-    path.write_text(secret := new_secret(agent))
+    secret_file.write_text(secret := new_secret(agent))
     with blocking.join(OWN_ADDR, seeds=[seed], cluster="web", secret=secret) as node:
         node.wait_for_members(2, timeout=40)
     replica.process.terminate()
