@@ -32,7 +32,6 @@ if bool(SEED) != bool(SECRET_FILE):  # A replica without its seed would do all t
 logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
 log = logging.getLogger("service")
 running: dict[int, asyncio.Task[None]] = {}
-has_had_quorum = asyncio.Event()
 draining = asyncio.Event()
 
 
@@ -85,8 +84,6 @@ async def run_shards(node: Node) -> None:
     """Run this replica's shards. It has none while it drains, or is cut off from the majority."""
     try:
         async for ring in election(node).rings():
-            if ring.owners("", 1):
-                has_had_quorum.set()
             assign({n for n in range(SHARDS) if any(m.is_me for m in ring.owners(str(n), 1))})
     finally:
         assign(set())
@@ -123,13 +120,12 @@ async def shards() -> list[int]:
 
 @app.get("/readyz")
 async def readyz(request: Request) -> str:
-    """Tell the load balancer whether to send requests, and a deploy whether to go on."""
+    """Tell the load balancer whether to send requests. With ``?strict``, that needs a peer."""
     node: Node = request.state.node
-    if draining.is_set():
-        raise HTTPException(503, "draining")
-    # A replica with a wrong secret must stop the deploy, before it meets a second one.
-    if node.not_ready or not has_had_quorum.is_set():
-        raise HTTPException(503, node.not_ready or "this replica has not met the others")
+    if reason := "draining" if draining.is_set() else node.not_ready:
+        raise HTTPException(503, reason)
+    if "strict" in request.query_params and node.unreachable_seeds:
+        raise HTTPException(503, "no seed has responded")
     return "ready"
 
 

@@ -1,8 +1,10 @@
 """The example of an autoscaled service, with real processes."""
 
+import asyncio
 import json
 import os
 import re
+import runpy
 import socket
 import subprocess
 import sys
@@ -13,9 +15,11 @@ import urllib.request
 from collections.abc import Callable
 from importlib.metadata import version
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from conftest import Program
+from fastapi import HTTPException
 from foca_cluster import blocking
 from loopback import OWN_ADDR, OWN_HOST
 
@@ -163,3 +167,21 @@ def test_service_rereads_its_secret(
         node.wait_for_members(2, timeout=40)
     replica.process.terminate()
     replica.finish()
+
+
+def test_only_strict_readiness_needs_a_peer(seed: str) -> None:
+    readyz = runpy.run_path(str(EXAMPLE))["readyz"]
+
+    def check(node: blocking.Node, *query: str) -> str:
+        return asyncio.run(
+            readyz(SimpleNamespace(state=SimpleNamespace(node=node), query_params=query))
+        )
+
+    with blocking.join(OWN_ADDR, seeds=[seed], may_start_alone=True, join_timeout=1) as node:
+        node.ready(timeout=40)
+        assert check(node) == "ready"
+        with pytest.raises(HTTPException, match="503"):
+            check(node, "strict")
+        with blocking.join(seed, seeds=[node.addr]):
+            until("it has met a peer", lambda: not node.unreachable_seeds)
+            assert check(node, "strict") == "ready"
