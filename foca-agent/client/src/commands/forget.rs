@@ -13,8 +13,8 @@ use crate::options::ForgetOptions;
 use crate::output::{note, print_json};
 use crate::selector::Selector;
 
-/// The pause after each member. Each takes an event, and a cluster carries about 100 a second.
-const EVENT_INTERVAL: Duration = Duration::from_millis(20);
+/// The pause after each member. Each takes up to two events, and a cluster carries about 100 a second.
+const EVENT_INTERVAL: Duration = Duration::from_millis(40);
 
 /// Removes departed members from the lists of all agents.
 pub fn forget(options: &ForgetOptions) -> Result<(), Failure> {

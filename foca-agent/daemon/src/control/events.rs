@@ -89,12 +89,20 @@ pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>
             return Err(bad_request("bad_json", message));
         }
     };
-    let events = match member.and_then(|selector| selector.parse().ok()) {
-        // Peers that were offline when the member was forgotten may still list it.
-        Some(addr) if members.is_empty() => vec![address_event(&NodeId::starting_now(addr))],
-        // A name would also stand for other addresses, whose hosts may only be cut off.
-        addr => member_events(&members, addr.is_none()),
-    };
+
+    // A name would also stand for other addresses, whose hosts may only be cut off.
+    let addr = member.and_then(|selector| selector.parse().ok());
+    let mut events = member_events(&members, addr.is_none());
+    if let Some(addr) = addr {
+        // A peer that was offline may list an earlier process there, or one that we have forgotten.
+        let latest = members
+            .iter()
+            .map(|it| it.id)
+            .max_by_key(NodeId::generation);
+        events.push(address_event(
+            &latest.unwrap_or_else(|| NodeId::starting_now(addr)),
+        ));
+    }
 
     let mut response = json(&ForgetResponse {
         listed: !members.is_empty(),
@@ -213,7 +221,6 @@ fn broadcast(handle: &Handle, event: &NamedEvent) -> Result<(), Problem> {
 mod tests {
     use std::time::{Duration, SystemTime};
 
-    use foca_agent_api::forget::parse_forget_members;
     use foca_agent_support::{started, with_timeout};
 
     use super::*;
@@ -227,16 +234,20 @@ mod tests {
             assert!(handle.remember(&id, SystemTime::now(), [("name", name)]));
         }
 
-        for (member, expected, remaining) in [
-            ("127.0.0.1:1", vec![(id(1, 1), ""), (id(1, 3), "")], 1),
-            ("web", vec![(id(2, 2), "web")], 0),
-        ] {
+        let by_address = [
+            r#"[["127.0.0.1:1#1",""],["127.0.0.1:1#3",""]]"#,
+            "127.0.0.1:1#3",
+        ];
+        let by_name = [r#"[["127.0.0.1:2#2","web"]]"#];
+        for (member, payloads, remaining) in
+            [("127.0.0.1:1", &by_address[..], 1), ("web", &by_name, 0)]
+        {
             let body = serde_json::json!({ "member": member }).to_string();
             assert!(post_forget(&handle, body.as_bytes()).is_ok(), "{member}");
-            let event = with_timeout(events.next()).await.expect("an event").value;
-            let list = parse_forget_members(&event.name, &event.payload).expect("a list");
-            let list = Vec::from_iter(list.iter().map(|(id, name)| (*id, &**name)));
-            assert_eq!(list, expected);
+            for payload in payloads {
+                let event = with_timeout(events.next()).await.expect("an event");
+                assert_eq!(event.value.payload, payload.as_bytes());
+            }
             assert_eq!(handle.view().gone().count(), remaining);
         }
     }

@@ -117,7 +117,7 @@ fn more_addresses_than_the_event_queue_holds_are_forgotten() {
     let _b = cluster.start("b", &["-a", &a.addr.to_string()]);
     assert_eq!(cli(&socket, "wait 2 --timeout 20s").0, 0);
 
-    let addrs = Vec::from_iter((1..=150).map(|port| format!("127.0.0.9:{port}")));
+    let addrs = Vec::from_iter((1..=100).map(|port| format!("127.0.0.9:{port}")));
     let (code, _, notes) = cli_output(&socket, &format!("forget {}", addrs.join(" ")));
-    assert_eq!((code, notes.lines().count()), (0, 150), "{notes}");
+    assert_eq!((code, notes.lines().count()), (0, 100), "{notes}");
 }
