@@ -13,7 +13,8 @@ use crate::options::ForgetOptions;
 use crate::output::{note, print_json};
 use crate::selector::Selector;
 
-/// The pause after each member. Each takes up to two events, and a cluster carries about 100 a second.
+/// The pause after each member. Each takes up to two events, and a cluster with `wan` accepts about
+/// 50 a second.
 const EVENT_INTERVAL: Duration = Duration::from_millis(40);
 
 /// Removes departed members from the lists of all agents.
