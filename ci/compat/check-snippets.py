@@ -84,10 +84,9 @@ def check(docs: Path, options: list[str]) -> None:
     run(build(docs / "examples/guide/src/main.rs", "--test", *options), "--quiet")
 
     programs = {}
-    # 0.3.0 lacks these pages.
-    newer = filter(Path.exists, [docs / "docs/ELECTIONS.md", docs / "docs/BUSES.md"])
+    pages = [docs / f"docs/{name}.md" for name in ("METADATA", "ELECTIONS", "BUSES")]
     readmes = sorted(docs.glob("*/README.md"))
-    for page in [docs / "README.md", docs / "docs/METADATA.md", *newer, *readmes]:
+    for page in [docs / "README.md", *pages, *readmes]:
         blocks = re.findall(r"(?ms)^```rust(\S*)\n(.*?)^```", page.read_text(encoding="utf-8"))
         if not blocks:
             continue

@@ -13,7 +13,13 @@ from support.environment import ROOT
 
 pytestmark = pytest.mark.needs("dpkg", "git", "ldd")
 
-RELEASES = {"0.1.20": "c211bde4", "0.2.0": "fae95ccc", "0.2.1": "c7636525", "0.3.0": "7131cef3"}
+RELEASES = {
+    "0.1.20": "c211bde4",
+    "0.2.0": "fae95ccc",
+    "0.2.1": "c7636525",
+    "0.3.0": "7131cef3",
+    "0.4.0": "46bcdb2d",
+}
 CURRENT = "99"
 EDITED = 'bind = "0.0.0.0"\nannounce = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]\n'
 
