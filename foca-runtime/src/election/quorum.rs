@@ -12,6 +12,17 @@ pub(crate) enum Quorum {
     Majority,
 }
 
+impl Quorum {
+    /// Returns the number of voters that a member must reach, if it `wins_tie` or not.
+    pub(crate) const fn needed(self, voters: usize, wins_tie: bool) -> usize {
+        match self {
+            Self::Fixed(quorum) => quorum,
+            Self::Majority if wins_tie && voters.is_multiple_of(2) => voters / 2,
+            Self::Majority => majority_of(voters),
+        }
+    }
+}
+
 impl fmt::Debug for Quorum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -50,11 +61,13 @@ impl Count {
     /// A tie goes to the half with the youngest voter, because a deploy ends the older half.
     pub(crate) fn needed(&self) -> usize {
         let has_youngest = self.youngest.is_some_and(|(.., is_reached)| is_reached);
-        if has_youngest && self.voters.is_multiple_of(2) {
-            self.voters / 2
-        } else {
-            majority_of(self.voters)
-        }
+        Quorum::Majority.needed(self.voters, has_youngest)
+    }
+
+    /// Returns the voter whose half wins a tie, if there can be one.
+    pub(crate) fn tie_breaker(&self) -> Option<MemberKey> {
+        let youngest = self.youngest.map(|(_, addr, _)| addr);
+        youngest.filter(|_| self.voters.is_multiple_of(2))
     }
 
     pub(crate) fn is_met(&self) -> bool {

@@ -13,8 +13,9 @@ use crate::{Addressable, Handle};
 /// # Leaving
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Flushes recent user events and metadata, leaves the cluster and stops the driver, which
-    /// frees the port. It waits for running [jobs](crate::Election::every), and then completes within
-    /// `timeout`, provided that the driver is polled.
+    /// frees the port. It waits for the guards of [shards](crate::Shards) and for running
+    /// [jobs](crate::Election::every), and then completes within `timeout`, provided that the driver
+    /// is polled.
     ///
     /// Call it before the process exits, or peers report this node as failed. The flush waits until
     /// every active peer has acknowledged the data, for at most two thirds of `timeout`. It is

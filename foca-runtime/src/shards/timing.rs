@@ -1,0 +1,51 @@
+//! The durations of shards.
+
+use std::time::Duration;
+
+use foca_core::{Config, Instant};
+
+/// Time after which a wait is reported, and a leave no longer waits for a guard.
+pub const SHARD_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The shortest claim delay. A busy process can delay a claim that long on any network.
+const CLAIM_DELAY_MIN: Duration = Duration::from_secs(1);
+
+/// For each this many voters, renewals are 3/2 probe periods further apart. A member thus sends
+/// about ten pings per period at most.
+const VOTERS_PER_STEP: usize = 25;
+
+/// The durations that follow the configuration and the number of voters (SHARD-5).
+#[derive(Clone, Copy, Default)]
+pub(super) struct Timing {
+    /// The time in which a claim is assumed to reach all peers.
+    pub(super) claim_delay: Duration,
+    /// The length of a lease: a tolerated pause, one renewal interval, and time for retries.
+    pub(super) lease: Duration,
+    /// The age at which a response is renewed.
+    pub(super) renewal_interval: Duration,
+    /// Time after which further voters are pinged in place of a silent one.
+    pub(super) retry_interval: Duration,
+}
+
+impl Timing {
+    pub(super) fn update(&mut self, config: &Config, voters: usize) {
+        let (period, tolerance) = (config.probe_period, config.pause_tolerance);
+        let steps = voters.div_ceil(VOTERS_PER_STEP).max(1) as u32;
+
+        // Gossip spreads at the pace of the probe period, which `wan` makes the longer one.
+        self.claim_delay = CLAIM_DELAY_MIN.max(period).max(config.handover_delay / 2);
+
+        // With short probe periods, the tolerated pause is most of the lease anyway.
+        self.renewal_interval = (period * 3 / 2 * steps).max(tolerance / 6);
+        self.retry_interval = period.max(tolerance / 8);
+
+        // It never shrinks, because peers could not tell when a shorter lease begins to apply.
+        let lease = tolerance + self.renewal_interval + period * 5 / 2;
+        self.lease = self.lease.max(lease);
+    }
+}
+
+/// Returns the time `by` before `at`, or else the earliest time.
+pub(super) fn earlier(at: Instant, by: Duration) -> Instant {
+    Instant::ZERO + at.duration_since(Instant::ZERO + by)
+}

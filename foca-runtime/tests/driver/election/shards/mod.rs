@@ -1,0 +1,5 @@
+//! Shards on real drivers.
+
+mod rules;
+mod search;
+mod service;
