@@ -23,20 +23,12 @@ class Callback:
     def __init__(
         self, function: Callable[[Any], object], loop: asyncio.AbstractEventLoop | None
     ) -> None:
-        # The arguments of a `partial` may be secret, so the name never comes from `repr`.
-        named = getattr(function, "func", function)
-        self.name: str = getattr(named, "__name__", type(named).__name__)
+        self.name = _name_of(function)
         self._function = function
         self._loop = loop
         self._context = copy_context()
 
-        # The first call may be a day away, so report now what cannot work.
-        if not _takes_one_argument(function):
-            msg = f"expected a function that takes one argument, not {self.name}"
-            raise TypeError(msg)
-        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            msg = f"{self.name} is a generator, so calling it would run nothing"
-            raise TypeError(msg)
+        check_function(function, 1)
         if inspect.iscoroutinefunction(function) and loop is None and _uses_gevent():
             msg = f"{self.name} is async, which does not work under gevent: pass a plain function"
             raise TypeError(msg)
@@ -51,7 +43,7 @@ class Callback:
         if not inspect.isawaitable(result):
             return result
 
-        limited = asyncio.wait_for(_without_exit(result), timeout)
+        limited = asyncio.wait_for(without_exit(result), timeout)
         if self._loop is None:
             return asyncio.run(limited)
 
@@ -64,7 +56,25 @@ class Callback:
         return future.result()
 
 
-def _takes_one_argument(function: Callable[[Any], object]) -> bool:
+def check_function(function: Callable[..., object], arguments: int) -> None:
+    """Report now what cannot be called with so many arguments. The call may be a day away."""
+    name = _name_of(function)
+    if not _takes(function, arguments):
+        expected = "one argument" if arguments == 1 else f"{arguments} arguments"
+        msg = f"expected a function that takes {expected}, not {name}"
+        raise TypeError(msg)
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        msg = f"{name} is a generator, so calling it would run nothing"
+        raise TypeError(msg)
+
+
+def _name_of(function: Callable[..., object]) -> str:
+    # The arguments of a `partial` may be secret, so the name never comes from `repr`.
+    named = getattr(function, "func", function)
+    return getattr(named, "__name__", type(named).__name__)
+
+
+def _takes(function: Callable[..., object], arguments: int) -> bool:
     try:
         signature = inspect.signature(function, follow_wrapped=False)
     except Exception:
@@ -73,13 +83,13 @@ def _takes_one_argument(function: Callable[[Any], object]) -> bool:
         return callable(function)
 
     try:
-        signature.bind(None)
+        signature.bind(*[None] * arguments)
     except TypeError:
         return False
     return True
 
 
-async def _without_exit(awaitable: Awaitable[object]) -> object:
+async def without_exit(awaitable: Awaitable[object]) -> object:
     """Turn ``SystemExit`` into an ordinary error, because it would stop the event loop."""
     try:
         return await awaitable
