@@ -332,7 +332,7 @@ def no_tolerance() -> Rows:
 
 @sentence(
     "docs/ELECTIONS.md",
-    "from {} B/s, as with an hourly one, to {} B/s, and fifty such jobs to {} B/s",
+    "is {} B/s with an hourly job, {} B/s with a job every second, and {} B/s with fifty such jobs",
     is_slow=True,
 )
 def job_traffic() -> Rows:
