@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import foca_cluster
@@ -270,3 +271,28 @@ while len(starts) < 2:
     assert program.stderr is not None
     assert program.stdout.read() == "saved\n"
     assert program.stderr.read().count("OSError: wrong password") == 1
+
+
+def test_code_of_the_manual_runs_each_shard_and_finds_its_holder() -> None:
+    page = (Path(__file__).parents[2] / "docs/SHARDS.md").read_text()
+    tasks, threads, routing = (block.split("```")[0] for block in page.split("```python\n")[1:])
+    options: dict[str, Any] = {"profile": "fast", "tags": {"role": "worker"}}
+    code: dict[str, Any] = {"asyncio": asyncio}
+    steps: list[int] = []
+
+    async def step(number: int) -> None:
+        steps.append(number)
+
+    async def main() -> None:
+        async with foca_cluster.join("127.0.0.1:0", **options) as node:
+            exec(tasks + routing, code)
+            code["start"](node, step)
+            await until(lambda: set(steps) == set(range(32)))
+            assert code["find"](node, "tenant-1").is_me
+
+    asyncio.run(main())
+    steps.clear()
+    with blocking.join("127.0.0.1:0", **options) as node:
+        exec(threads, code)
+        code["start"](node, steps.append)
+        wait_until(lambda: set(steps) == set(range(32)))

@@ -14,14 +14,15 @@ use super::service::Service;
 use crate::election::jobs::cluster::{SECOND, sleep};
 use crate::support::sim::Net;
 
-/// A configuration, with the length of its lease and its claim delay in milliseconds.
-type Preset = (fn() -> Config, u64, u64);
+/// A configuration, with its lease, its claim delay and the time for a cleanup in a partition, all
+/// in milliseconds.
+type Preset = (fn() -> Config, [u64; 3]);
 
 const PRESETS: [Preset; 4] = [
-    (Config::lan, 7_000, 1_000),
-    (Config::wan, 23_000, 5_000),
-    (Config::local, 1_600, 1_000),
-    (Config::fast, 3_750, 1_000),
+    (Config::lan, [7_000, 1_000, 2_000]),
+    (Config::wan, [20_000, 5_000, 5_000]),
+    (Config::local, [1_600, 1_000, 1_000]),
+    (Config::fast, [3_750, 1_000, 1_000]),
 ];
 
 const HOSTS: [usize; 2] = [5, 7];
@@ -34,6 +35,7 @@ struct Search {
     random: SplitMix64,
     lease: Duration,
     claim_delay: Duration,
+    cleanup_max: Duration,
     loss: u64,
     has_busy_tags: bool,
     history: Vec<String>,
@@ -42,7 +44,8 @@ struct Search {
 impl Search {
     fn new(seed: u64) -> Self {
         let mut random = SplitMix64::new(salted(seed));
-        let (preset, lease, claim_delay) = PRESETS[seed as usize % PRESETS.len()];
+        let (preset, times) = PRESETS[seed as usize % PRESETS.len()];
+        let [lease, claim_delay, cleanup_max] = times.map(Duration::from_millis);
         let mut service = Service::new(preset());
         service.count = [7, 32][random.below(2)];
         service.quorum = [None, None, Some(HOSTS[1] / 2 + 1)][random.below(3)];
@@ -52,15 +55,16 @@ impl Search {
         service.net.set_latency(Duration::from_millis(latency));
         service.net.lose_percent(loss);
         let history = vec![format!(
-            "seed {seed}: lease {lease} ms, quorum {:?}, {latency} ms, {loss} % loss, busy tags: \
+            "seed {seed}: lease {lease:?}, quorum {:?}, {latency} ms, {loss} % loss, busy tags: \
              {has_busy_tags}",
             service.quorum
         )];
         Self {
             service,
             random,
-            lease: Duration::from_millis(lease),
-            claim_delay: Duration::from_millis(claim_delay),
+            lease,
+            claim_delay,
+            cleanup_max,
             loss,
             has_busy_tags,
             history,
@@ -250,7 +254,7 @@ impl Search {
     }
 
     fn faults(&mut self) {
-        let cleanup = self.up_to(self.claim_delay * 9 / 10);
+        let cleanup = self.cleanup_max * self.random.below(3) as u32 / 2;
         self.service.cleanup.set(cleanup);
         self.run(self.periods(30));
         for _ in 0..3 {
