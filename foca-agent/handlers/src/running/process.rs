@@ -17,8 +17,7 @@ use http_body::Body as _;
 use nix::sys::signal::Signal;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, ChildStdin};
-use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 /// Time that a timed-out command gets to exit after SIGTERM, before it is sent SIGKILL.
@@ -30,6 +29,9 @@ const OUTPUT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
 /// Maximum number of bytes kept from the end of a command's stderr.
 const STDERR_BYTES_MAX: usize = 1_024;
+
+/// The exit code that is reported for a command that the agent has terminated.
+const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
 
 /// The exit status and captured output of a command.
 #[derive(Debug)]
@@ -73,15 +75,15 @@ impl Outcome {
 /// Runs `command` with `input` on stdin, and returns its exit status and output.
 ///
 /// The command's whole process group is terminated if it runs longer than `time_limit`, or if the
-/// future is dropped. So does `terminate`, and the run then lasts until the whole group has
-/// exited. A panic fails only this run.
+/// future is dropped. It is also terminated once `stop` completes, and the run then lasts until the
+/// whole group has exited, or until the time that `stop` returns. A panic fails only this run.
 pub(crate) async fn run(
     command: Command,
     input: Body,
     time_limit: Duration,
-    terminate: &Notify,
+    stop: impl Future<Output = Instant>,
 ) -> RunOutput {
-    let mut run = pin!(try_run(command, input, time_limit, terminate));
+    let mut run = pin!(try_run(command, input, time_limit, stop));
     let panicked = |_| Poll::Ready(Err(io::Error::other("the agent panicked during this run")));
     poll_fn(|cx| catch_unwind(AssertUnwindSafe(|| run.as_mut().poll(cx))).unwrap_or_else(panicked))
         .await
@@ -99,7 +101,7 @@ async fn try_run(
     mut command: Command,
     input: Body,
     time_limit: Duration,
-    terminate: &Notify,
+    stop: impl Future<Output = Instant>,
 ) -> io::Result<RunOutput> {
     command.stdin(Stdio::piped()).stderr(Stdio::piped());
     let mut group = Group::spawn(command)?;
@@ -119,21 +121,13 @@ async fn try_run(
                 read_tail(stderr.as_mut(), &mut stderr_tail)
             )
         });
-        let wait = timeout(time_limit, async {
-            loop {
-                tokio::select! {
-                    status = group.leader.wait() => return status,
-                    _ = &mut streams, if !is_closed => is_closed = true,
-                    () = terminate.notified() => group.signal(Signal::SIGTERM),
-                }
+        let mut exit = pin!(supervise(&mut group, time_limit, stop));
+        let exit = loop {
+            tokio::select! {
+                exit = &mut exit => break exit,
+                _ = &mut streams, if !is_closed => is_closed = true,
             }
-        });
-        let exit = wait.await;
-
-        if exit.is_err() {
-            group.stop_within(KILL_GRACE_PERIOD).await;
-            let _ = group.leader.wait().await;
-        }
+        };
         if !is_closed {
             is_closed = timeout(OUTPUT_GRACE_PERIOD, streams).await.is_ok();
         }
@@ -152,22 +146,43 @@ async fn try_run(
         }
     }
 
-    // The shell can exit before a script that it has started has cleaned up.
-    while exit.is_ok() && group.is_terminated() && group.is_running() {
-        sleep(POLL_INTERVAL).await;
-    }
-
-    let (outcome, code) = match exit.map(|status| status.map(exit_code)) {
-        Ok(Ok(0)) => (Outcome::Succeeded, 0),
-        Ok(status) => (Outcome::Failed, status?.into()),
-        Err(_) => (Outcome::TimedOut, 128 + Signal::SIGTERM as i32),
-    };
+    let (outcome, code) = exit?;
     Ok(RunOutput {
         outcome,
         code,
         is_terminated: group.is_terminated(),
         stdout: stdout_head,
         stderr: stderr_tail,
+    })
+}
+
+/// Waits for the command or terminates it, and returns its outcome and exit code.
+async fn supervise(
+    group: &mut Group,
+    time_limit: Duration,
+    stop: impl Future<Output = Instant>,
+) -> io::Result<(Outcome, i32)> {
+    let deadline = tokio::select! {
+        exit = wait_within(group, time_limit) => return exit,
+        deadline = stop => deadline,
+    };
+    group.signal(Signal::SIGTERM);
+    // The shell can exit before a script that it has started has cleaned up.
+    while group.is_running() && Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok((Outcome::Failed, TERMINATED))
+}
+
+async fn wait_within(group: &mut Group, time_limit: Duration) -> io::Result<(Outcome, i32)> {
+    let Ok(status) = timeout(time_limit, group.leader.wait()).await else {
+        group.stop_within(KILL_GRACE_PERIOD).await;
+        let _ = group.leader.wait().await;
+        return Ok((Outcome::TimedOut, TERMINATED));
+    };
+    Ok(match exit_code(status?) {
+        0 => (Outcome::Succeeded, 0),
+        code => (Outcome::Failed, code.into()),
     })
 }
 
@@ -232,6 +247,7 @@ async fn read_tail(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
 #[cfg(test)]
 mod tests {
     use std::fs;
+    use std::future::pending;
     use std::io::{Read as _, Write as _};
     use std::time::Instant;
 
@@ -241,12 +257,10 @@ mod tests {
 
     use super::*;
 
-    static NEVER: Notify = Notify::const_new();
-
     async fn shell(script: &str, input: &str, time_limit: Duration) -> RunOutput {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]);
-        run(command, Body::from(input.to_owned()), time_limit, &NEVER).await
+        run(command, Body::from(input.to_owned()), time_limit, pending()).await
     }
 
     #[tokio::test]
@@ -291,7 +305,7 @@ mod tests {
             Command::new("cat"),
             Body::finite(Panics),
             TEN_SECONDS,
-            &NEVER,
+            pending(),
         )
         .await;
         assert_eq!((output.outcome, output.code), (Outcome::Failed, 126));
@@ -308,7 +322,7 @@ mod tests {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]).current_dir(directory);
         command.stdout(Stdio::piped());
-        let output = run(command, Body::from(String::new()), TEN_SECONDS, &NEVER).await;
+        let output = run(command, Body::from(String::new()), TEN_SECONDS, pending()).await;
         fs::write(directory.join("go"), "").expect("a file");
         assert_eq!(output.outcome, Outcome::Succeeded);
         assert_eq!(output.stdout, b"started\n");
@@ -330,7 +344,7 @@ mod tests {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]).stdout(writer);
         let ready = spawn_blocking(move || reader.read_exact(&mut [0]));
-        let run = run(command, Body::from(String::new()), TEN_SECONDS, &NEVER);
+        let run = run(command, Body::from(String::new()), TEN_SECONDS, pending());
         let and_then = async {
             with_timeout(ready)
                 .await

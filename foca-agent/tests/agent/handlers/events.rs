@@ -202,8 +202,8 @@ fn stop_lets_handlers_continue_and_logs_the_lost_runs() {
 }
 
 /// Stops an agent while its handler runs `script`, which must create the file `started`. Returns the
-/// agent's directory.
-fn stop_during(test: &str, script: &str) -> PathBuf {
+/// agent's directory, and the stderr that the agent has logged.
+fn stop_during(test: &str, script: &str) -> (PathBuf, Option<String>) {
     let directory = directory(test);
     fs::write(directory.join("script"), script).expect("a file");
     let mut run = command(&["run", "127.0.0.1:0", "--control=none"]);
@@ -218,8 +218,12 @@ fn stop_during(test: &str, script: &str) -> PathBuf {
     let (code, log) = agent.wait_for_exit(TIMEOUT);
     assert_eq!(code, Some(0), "{log}");
     assert!(log.contains("is terminated for member-join"), "{log}");
-    assert_eq!(log.matches("WARN handler").count(), 1, "{log}");
-    directory
+    let stderr = log
+        .lines()
+        .find_map(|it| it.split_once(" wrote to stderr: "));
+    let warnings = 1 + usize::from(stderr.is_some());
+    assert_eq!(log.matches("WARN handler").count(), warnings, "{log}");
+    (directory, stderr.map(|(_, text)| text.to_owned()))
 }
 
 #[test]
@@ -236,18 +240,29 @@ fn stop_waits_for_the_cleanup_of_a_terminated_handler() {
     // Each SIGTERM adds a line.
     let script =
         "trap 'sleep 0.3; echo cleaned >>notes' TERM; touch started; sleep 60 & wait; sleep 0.2";
-    let notes = fs::read_to_string(stop_during("handler-cleanup", script).join("notes"));
+    let (directory, stderr) = stop_during("handler-cleanup", script);
+    let notes = fs::read_to_string(directory.join("notes"));
     assert_eq!(notes.expect("the cleanup has ended"), "cleaned\n");
+    assert_eq!(stderr, None);
+}
+
+#[test]
+fn stop_logs_what_a_cleanup_writes_after_the_shell_has_exited() {
+    let script =
+        "trap 'sleep 0.3; echo ROLLBACK FAILED >&2; exit 7' TERM; touch started; sleep 60 & wait";
+    let (_, stderr) = stop_during("handler-failed-cleanup", script);
+    assert_eq!(stderr.as_deref(), Some("ROLLBACK FAILED"));
 }
 
 #[test]
 fn stop_gives_up_on_a_handler_that_ignores_sigterm() {
-    let script = "trap '' TERM; touch started
+    let script = "trap '' TERM; echo stuck >&2; touch started
         for i in $(seq 600); do test -e may-end || sleep 0.1; done; touch ended";
-    let directory = stop_during("handler-no-cleanup", script);
+    let (directory, stderr) = stop_during("handler-no-cleanup", script);
     let has_ended = directory.join("ended").exists();
     fs::write(directory.join("may-end"), "").expect("a file");
     assert!(!has_ended);
+    assert_eq!(stderr.as_deref(), Some("stuck"));
 }
 
 #[test]
