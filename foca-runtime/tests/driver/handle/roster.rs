@@ -346,6 +346,24 @@ fn ring_moves_no_key_during_a_restart() {
 }
 
 #[test]
+fn forgetting_reaches_earlier_processes_only_with_that_name_and_address() {
+    let net = Net::new();
+    let mut observer = Observer::new(&net);
+    observer.run([&mut start(&net, 1, 2, "db1")], 5);
+    observer.run([], 60);
+    for (name, host, generation, removed) in [
+        ("db1", 2, 3, 0),
+        ("db2", 1, 3, 0),
+        ("db1", 1, 1, 0),
+        ("db1", 1, 3, 1),
+    ] {
+        let id = NodeId::new(Net::addr(host), generation);
+        let members = observer.member.handle.forget_member(name, &id);
+        assert_eq!(members.len(), removed, "{name} {id}");
+    }
+}
+
+#[test]
 fn forgetting_covers_a_failure_that_is_detected_later() {
     // A member that stays alive was forgotten by mistake.
     for (alive_seconds, expected) in [(0, &[][..]), (130, &["db1 db Down"])] {
