@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 use std::io::BufRead as _;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use base64ct::{Base64, Encoding as _};
@@ -39,12 +40,15 @@ pub fn log(options: &LogOptions) -> Result<(), Failure> {
     let route = selector.route("/v1/events", &[("since", &since), ("follow", &follow)]);
 
     let mut history = String::new();
+    let mut last_forgotten = None;
     read(&agent, &route, |data, entry| {
         if !is_shown(entry, options, &selector) {
             return Ok(());
         }
         let line = if options.client.json {
             format!("{data}\n")
+        } else if is_repeated_forget(entry, &mut last_forgotten) {
+            return Ok(());
         } else {
             format!("{}\n", describe(entry))
         };
@@ -76,6 +80,20 @@ fn is_shown(entry: &Entry, options: &LogOptions, selector: &Selector<'_>) -> boo
         // It reports a gap, which may hide any event unless it names their type.
         None => entry.only.as_ref().is_none_or(has_type),
     }
+}
+
+/// Returns whether this is the second event of `forget IP:PORT`, which would repeat the line of the
+/// first. The first is a list without names, whose address is kept in `last_forgotten`.
+fn is_repeated_forget(entry: &Entry, last_forgotten: &mut Option<SocketAddr>) -> bool {
+    let Some(name) = &entry.name else {
+        return false;
+    };
+    let payload = payload(entry);
+    if let Some(members) = parse_forget_members(name, &payload) {
+        let unnamed = members.last().filter(|(_, name)| name.is_empty());
+        *last_forgotten = unnamed.map(|(id, _)| id.socket_addr());
+    }
+    forgotten(name, &payload).is_some_and(|id| last_forgotten.take() == Some(id.socket_addr()))
 }
 
 /// Says that the selectors match no event, and suggests `--type` if one of them names a type.

@@ -1,15 +1,18 @@
-//! `foca-agent forget` against an application that waits for a majority, and never reads its events.
+//! `foca-agent forget` with lists of members, and against an application that waits for a majority
+//! and never reads its events.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::thread::{self, JoinHandle};
 
 use foca_runtime_support::ports::reserve;
 use foca_runtime_tokio::{Addresses, Election, join};
+use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 
-use crate::support::client::{TestCluster, cli, cli_output};
-use crate::support::harness::{TIMEOUT, wait_until};
+use crate::support::client::{TestCluster, cli, cli_args, cli_output};
+use crate::support::harness::{Agent, TIMEOUT, wait_until};
 
 /// The last three fail. Their names would confuse a reader that splits the event at quotes.
 const NAMES: [&str; 5] = ["a", "b", r"c\", r#"d","127.0.0.1:1#9"#, "é]]"];
@@ -120,4 +123,75 @@ fn more_addresses_than_the_event_queue_holds_are_forgotten() {
     let addrs = Vec::from_iter((1..=100).map(|port| format!("127.0.0.9:{port}")));
     let (code, _, notes) = cli_output(&socket, &format!("forget {}", addrs.join(" ")));
     assert_eq!((code, notes.lines().count()), (0, 100), "{notes}");
+}
+
+/// Lets members with these names join `ops` and leave. Returns the agents that remain, the socket of
+/// `ops`, and the addresses of those that left.
+fn after_leaves(cluster: &TestCluster, names: &[&str]) -> ([Agent; 2], PathBuf, Vec<SocketAddr>) {
+    let (ops, socket) = cluster.start("ops", &[]);
+    let seed = ["-a", &ops.addr.to_string()];
+    // Without a peer, each command would warn.
+    let (peer, _) = cluster.start("peer", &seed);
+    ops.wait_for_line(&format!("member up {} (peer)", peer.addr));
+
+    let mut addrs = Vec::new();
+    for name in names {
+        let (member, _) = cluster.start(name, &seed);
+        ops.wait_for_line(&format!("member up {} ({name})", member.addr));
+        member.signal("TERM");
+        ops.wait_for_line(&format!("member left {} ({name})", member.addr));
+        addrs.push(member.addr);
+    }
+    ([ops, peer], socket, addrs)
+}
+
+#[test]
+fn list_is_tried_in_its_order_and_fails_at_the_end() {
+    let cluster = TestCluster::new("forget-list");
+    let (_agents, socket, _) = after_leaves(&cluster, &["web1", "web2"]);
+
+    let (code, json, notes) = cli_output(&socket, "forget --json ops web2 typo web1 web2");
+    assert_eq!(code, 11, "{notes}");
+    assert!(notes.contains("error: ops is active"), "{notes}");
+    assert!(notes.contains("error: no member is called typo"), "{notes}");
+    assert_eq!(notes.lines().count(), 4, "{notes}");
+    let json: Value = serde_json::from_str(&json).expect("one document");
+    assert_eq!(json["forgotten"], 2);
+    assert_eq!(
+        [0, 1].map(|n| &json["members"][n]["name"]),
+        ["web2", "web1"]
+    );
+}
+
+#[test]
+fn list_is_split_at_line_breaks_but_not_at_commas() {
+    let cluster = TestCluster::new("forget-lines");
+    let (_agents, socket, addrs) = after_leaves(&cluster, &["db", "db,eu", "web"]);
+
+    // An unset variable must neither look like success, nor select all members.
+    assert_eq!(cli_args(&socket, &["forget", "\r\n"]).0, 11);
+    assert_eq!(cli_args(&socket, &["forget", "", "--state=left"]).0, 1);
+
+    let (code, _, notes) = cli_args(&socket, &["forget", "db,eu\r\n\r\nweb\r"]);
+    let expected = format!("forgot {} (db,eu)\nforgot {} (web)\n", addrs[1], addrs[2]);
+    assert_eq!((code, notes), (0, expected));
+    assert_eq!(cli(&socket, "members --all db").0, 0);
+}
+
+#[test]
+fn log_has_one_line_for_each_forgotten_member() {
+    let cluster = TestCluster::new("forget-log");
+    let ([ops, _peer], socket, addrs) = after_leaves(&cluster, &["db", "web"]);
+    let (db, web) = (addrs[0], addrs[1]);
+
+    // The agent no longer lists the last two, so each of them is a single event.
+    assert_eq!(cli_output(&socket, &format!("forget {db} web {web}")).0, 0);
+    assert_eq!(cli_output(&socket, &format!("forget {db}")).0, 0);
+    assert_eq!(cli(&socket, "event done").0, 0);
+    let log = ops.wait_until(TIMEOUT, "all events are recorded", || {
+        Some(cli(&socket, "log").1).filter(|log| log.contains("  done"))
+    });
+    let lines = log.lines().filter_map(|line| line.split(" forgot ").nth(1));
+    let expected = format!("{db}; {web} (web); {web}; {db}");
+    assert_eq!(Vec::from_iter(lines).join("; "), expected);
 }
