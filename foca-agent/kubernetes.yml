@@ -22,7 +22,7 @@ metadata: {name: foca}
 spec:
   serviceName: foca
   replicas: 3
-  # Readiness needs a peer, so an ordered start would block on the first pod.
+  # Otherwise one pod that is not ready would keep the later ones from starting.
   podManagementPolicy: Parallel
   selector: {matchLabels: {app: foca}}
   template:
@@ -67,7 +67,7 @@ spec:
         resources:
           requests: {cpu: 10m, memory: 32Mi}
           limits: {memory: 128Mi}
-        readinessProbe: {httpGet: {path: "/readyz?strict", port: http}, periodSeconds: 2}
+        readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /livez, port: http}}
         securityContext:
           allowPrivilegeEscalation: false

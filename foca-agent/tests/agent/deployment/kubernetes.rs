@@ -79,7 +79,7 @@ fn manifest_is_valid() {
     let manifest = Manifest::load("kubernetes.yml");
     check(&manifest);
     let spec = &manifest.workload["spec"];
-    // Under the default policy, the first pod would wait forever for a second one.
+    // Under the default policy, one pod that is not ready would keep the later ones from starting.
     assert_eq!(spec["podManagementPolicy"], "Parallel");
     assert_eq!(manifest.budget["spec"]["maxUnavailable"], 1);
     assert_eq!(manifest.budget["spec"]["selector"], spec["selector"]);
@@ -105,7 +105,12 @@ fn check(manifest: &Manifest) {
     assert!(requests["cpu"].is_string() && requests["memory"].is_string());
     assert_eq!(manifest.service["spec"]["publishNotReadyAddresses"], true);
     let readiness = &manifest.container()["readinessProbe"]["httpGet"];
-    assert_eq!(readiness["path"], "/readyz?strict");
+    // A StatefulSet updates one pod at a time, and after a crash loop the first one has no peer.
+    let path = match text(&manifest.workload["kind"]) {
+        "StatefulSet" => "/readyz",
+        _ => "/readyz?strict",
+    };
+    assert_eq!(readiness["path"], path);
     assert_eq!(manifest.pod()["nodeSelector"]["kubernetes.io/os"], "linux");
     assert_eq!(manifest.pod()["securityContext"]["runAsNonRoot"], true);
     assert_eq!(
