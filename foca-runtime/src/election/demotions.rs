@@ -11,7 +11,7 @@ use crate::election::ranking::{Position, Records};
 
 /// How long a node that was probably on the minority side of a partition waits for returning peers
 /// to demote it. If none does, it assumes that they had failed and demotes them.
-const MINORITY_WAIT: Duration = Duration::from_secs(5);
+const DEMOTION_DEFERRAL: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(crate) struct Demotions {
@@ -28,7 +28,7 @@ impl Demotions {
     }
 
     pub(crate) fn defer(&mut self, now: Instant, position: Position) {
-        self.deferred.push_back((now + MINORITY_WAIT, position));
+        self.deferred.push_back((now + DEMOTION_DEFERRAL, position));
     }
 
     pub(crate) fn cancel_deferred(&mut self) {

@@ -13,12 +13,21 @@ pub(crate) enum Quorum {
 }
 
 impl Quorum {
+    /// Returns the number of voters that makes a quorum, whichever they are. Of two either will do
+    /// for a majority, or a pair could not survive a crash.
+    pub(crate) const fn size(self, voters: usize) -> usize {
+        match self {
+            Self::Fixed(quorum) => quorum,
+            Self::Majority if voters > 2 => voters / 2 + 1,
+            Self::Majority => 1,
+        }
+    }
+
     /// Returns the number of voters that a member must reach, if it `wins_tie` or not.
     pub(crate) const fn needed(self, voters: usize, wins_tie: bool) -> usize {
         match self {
-            Self::Fixed(quorum) => quorum,
             Self::Majority if wins_tie && voters.is_multiple_of(2) => voters / 2,
-            Self::Majority => majority_of(voters),
+            Self::Fixed(_) | Self::Majority => self.size(voters),
         }
     }
 }
@@ -59,9 +68,9 @@ impl Count {
     /// Returns the number of voters that this member must reach.
     ///
     /// A tie goes to the half with the youngest voter, because a deploy ends the older half.
-    pub(crate) fn needed(&self) -> usize {
+    pub(crate) fn needed(&self, quorum: Quorum) -> usize {
         let has_youngest = self.youngest.is_some_and(|(.., is_reached)| is_reached);
-        Quorum::Majority.needed(self.voters, has_youngest)
+        quorum.needed(self.voters, has_youngest)
     }
 
     /// Returns the voter whose half wins a tie, if there can be one.
@@ -70,13 +79,7 @@ impl Count {
         youngest.filter(|_| self.voters.is_multiple_of(2))
     }
 
-    pub(crate) fn is_met(&self) -> bool {
-        self.reached >= self.needed()
+    pub(crate) fn meets(&self, quorum: Quorum) -> bool {
+        self.reached >= self.needed(quorum)
     }
-}
-
-/// Returns the number of voters that always makes a majority. Of two either will do, or a pair could
-/// not survive a crash.
-pub(crate) const fn majority_of(voters: usize) -> usize {
-    if voters > 2 { voters / 2 + 1 } else { 1 }
 }

@@ -38,7 +38,7 @@ where
             if !specs.iter().any(|with_jobs| with_jobs.ptr_eq(&spec))
                 && let Some(spec) = spec.upgrade()
             {
-                node.evaluate_election(&spec);
+                node.refresh_election(&spec);
             }
         }
 
@@ -55,7 +55,7 @@ where
 
     /// Returns what an election says about its jobs, or `None` if this node is no longer a member.
     fn read_standing(&self, spec: &Arc<ElectionSpec<I>>) -> Option<Standing> {
-        let (leader, _) = self.evaluate_election(spec);
+        let (leader, _) = self.refresh_election(spec);
         let (mut receipts, mut superseded, is_relay) = self.shared().command(|state, _| {
             let view = state.engine.publisher()?.view().clone();
             state.engine.elect(|election, _| {

@@ -22,7 +22,7 @@ impl<I: Addressable> ElectionState<I> {
         spec: &Arc<ElectionSpec<I>>,
         matching: BTreeMap<MemberKey, I>,
     ) -> Option<Electorate<I>> {
-        let campaign = self.campaigns.get(spec);
+        let campaign = self.campaigns.get_or_start(spec);
         if campaign.is_shut_out() || context.stability.ready_since.is_none() {
             return None;
         }

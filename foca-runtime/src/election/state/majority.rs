@@ -2,11 +2,10 @@
 
 use std::sync::{Arc, Weak};
 
+use super::ElectionState;
 use crate::election::Context;
 use crate::election::quorum::Quorum;
 use crate::election::spec::ElectionSpec;
-use crate::election::state::ElectionState;
-use crate::election::turn::Turn;
 use crate::{Addressable, MemberView};
 
 impl<I: Addressable> ElectionState<I> {
@@ -25,9 +24,11 @@ impl<I: Addressable> ElectionState<I> {
 
     /// Returns the number of voters that this node must reach now.
     pub(crate) fn needed(&mut self, spec: &Arc<ElectionSpec<I>>) -> usize {
-        let unreachable = self.reachability.unreachable(Turn::Waiting);
-        let voters = &self.campaigns.get(spec).voters;
-        voters.count(|addr| !unreachable.contains(addr)).needed()
+        let unreachable = self.reachability.missed_pings();
+        let voters = &self.campaigns.get_or_start(spec).voters;
+        voters
+            .count_reachable(&unreachable)
+            .needed(Quorum::Majority)
     }
 
     /// Describes whom this node waits for, if it lacks a majority or may be shut out.
@@ -36,7 +37,7 @@ impl<I: Addressable> ElectionState<I> {
         context: &Context<'_, I>,
         spec: &Arc<ElectionSpec<I>>,
     ) -> Option<String> {
-        let campaign = self.campaigns.get(spec);
+        let campaign = self.campaigns.get_or_start(spec);
         campaign.describe_wait(context, &self.reachability)
     }
 
@@ -48,7 +49,7 @@ impl<I: Addressable> ElectionState<I> {
                 .poll_timeout()
                 .is_some_and(|at| at <= context.now)
             {
-                let unreachable = self.reachability.unreachable(Turn::Waiting);
+                let unreachable = self.reachability.missed_pings();
                 self.is_dirty |= campaign.voters.expire(context, &unreachable);
             }
 
@@ -65,7 +66,7 @@ impl<I: Addressable> ElectionState<I> {
     pub(super) fn expire_voters(&mut self, context: &Context<'_, I>) {
         for campaign in self.campaigns.iter_mut() {
             if campaign.quorum == Quorum::Majority {
-                let unreachable = self.reachability.unreachable(Turn::Waiting);
+                let unreachable = self.reachability.missed_pings();
                 campaign.voters.expire(context, &unreachable);
             }
         }

@@ -1,6 +1,11 @@
 //! The leader election state machine: peer records, demotions and the local rank.
+//!
+//! This file has the rank and the token. Each submodule adds the methods for one subject.
 
 mod changes;
+mod forget;
+mod majority;
+mod receipts;
 mod sharing;
 
 use std::mem::take;
@@ -26,7 +31,7 @@ use crate::election::{Action, Context, MemberTable};
 use crate::{Addressable, MemberView, View};
 
 pub(crate) struct ElectionState<I: Addressable> {
-    pub(super) records: Arc<Records<I>>,
+    records: Arc<Records<I>>,
     /// This node's election record as most recently written to its metadata.
     published: Option<Record>,
     /// Whether the metadata has a record that is not withdrawn. Otherwise peers skip this node.
@@ -40,7 +45,7 @@ pub(crate) struct ElectionState<I: Addressable> {
     pub(crate) campaigns: Campaigns<I>,
     down_peers: DownPeers<I>,
     pub(crate) reachability: ReachabilityCheck<I>,
-    pub(super) handover: Handover<I>,
+    handover: Handover<I>,
     /// After a step-down, this node also moves behind the members that it learns of until this
     /// time, because its successor may have started without being in its view yet.
     stays_last_until: Instant,
@@ -49,7 +54,7 @@ pub(crate) struct ElectionState<I: Addressable> {
     /// Whether most probes fail, even through relays (LEAD-14).
     seems_cut_off: bool,
     /// Whether election records have changed since the previous [`run`](Self::run).
-    pub(super) is_dirty: bool,
+    is_dirty: bool,
     /// Whether the result of an election may have changed since waiting tasks were last woken.
     has_changed: bool,
     /// Whether a peer's receipts or claims have changed since jobs and shards were last told.
@@ -329,7 +334,7 @@ impl<I: Addressable> ElectionState<I> {
         spec: &Arc<ElectionSpec<I>>,
         mut tally: Tally<I>,
     ) -> Option<u64> {
-        let campaign = self.campaigns.get(spec);
+        let campaign = self.campaigns.get_or_start(spec);
         self.is_dirty |= campaign
             .voters
             .on_read(context.now, take(&mut tally.voters));
@@ -365,19 +370,22 @@ impl<I: Addressable> ElectionState<I> {
             return None;
         }
 
-        let campaign = self.campaigns.get(spec);
+        let campaign = self.campaigns.get_or_start(spec);
         campaign.is_in_term = leads;
         if was_waiting && campaign.turn() != Turn::Waiting && campaign.needs_quorum() {
             // A successor may be on the minority side of a partition without knowing it yet.
             self.reachability.is_in_doubt = true;
         }
         // Mark dirty only if needed, because a run wakes all elections, which come back here.
-        self.is_dirty |=
-            campaign.must_renew(rank) && !had_to_renew && rank > self.identity.generation()
-                || self.campaigns.demotions(&self.records) != self.records.own.demotions
-                || self
-                    .campaigns
-                    .is_blocking(context.now, &self.records, &self.reachability);
+        let is_renewal_due =
+            campaign.must_renew(rank) && !had_to_renew && rank > self.identity.generation();
+        let (records, reachability) = (&*self.records, &self.reachability);
+        let has_new_demotions = self.campaigns.demotions(records) != records.own.demotions;
+        self.is_dirty |= is_renewal_due
+            || has_new_demotions
+            || self
+                .campaigns
+                .is_blocking(context.now, records, reachability);
         leads.then(|| self.claim(floor))
     }
 
@@ -403,7 +411,7 @@ impl<I: Addressable> ElectionState<I> {
     ) {
         if self.token.raise_above(stored_token) {
             // The rejection may be the first sign that another member has taken over.
-            self.campaigns.get(spec).pause(now);
+            self.campaigns.get_or_start(spec).pause(now);
             self.publish_token();
         }
     }
@@ -441,7 +449,7 @@ impl<I: Addressable> ElectionState<I> {
         view: View<I>,
         accepts_foca2: bool,
     ) -> Option<Standings<I>> {
-        let campaign = self.campaigns.get(spec);
+        let campaign = self.campaigns.get_or_start(spec);
         let is_settled = self.handover.is_settled() && !campaign.is_paused();
         campaign.is_in_term &= is_settled;
         if !is_settled && spec.quorum != Quorum::Majority {

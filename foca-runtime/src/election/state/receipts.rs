@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use super::ElectionState;
 use crate::election::ranking::Position;
 use crate::election::record::Receipts;
 use crate::election::spec::ElectionSpec;
-use crate::election::state::ElectionState;
 use crate::election::turn::Turn;
 use crate::{Addressable, MemberView, View};
 
@@ -43,7 +43,7 @@ impl<I: Addressable> ElectionState<I> {
     pub(crate) fn is_relay(&mut self, spec: &Arc<ElectionSpec<I>>) -> bool {
         let own = self.records.own_position;
         let line = self.other_candidates(spec);
-        self.campaigns.get(spec).is_candidate(own.addr)
+        self.campaigns.get_or_start(spec).is_candidate(own.addr)
             && line.partition_point(|(position, _)| *position < own) < RELAYS
     }
 
@@ -58,8 +58,8 @@ impl<I: Addressable> ElectionState<I> {
         }
 
         let peers = line.iter().map(|(_, id)| id);
-        let quorum = self.campaigns.get(spec).quorum_size();
-        self.reachability.confirm(peers, quorum, is_new)
+        let quorum = self.campaigns.get_or_start(spec).quorum_size();
+        self.reachability.confirm_tick(peers, quorum, is_new)
     }
 
     /// Returns the candidates that get the receipt of a tick directly.
@@ -72,7 +72,7 @@ impl<I: Addressable> ElectionState<I> {
 
     /// Returns the peers that the filter last accepted, in the order of succession.
     fn other_candidates(&mut self, spec: &Arc<ElectionSpec<I>>) -> Vec<(Position, I)> {
-        let campaign = self.campaigns.get(spec);
+        let campaign = self.campaigns.get_or_start(spec);
         let mut line = Vec::new();
         for (addr, peer) in &self.records.peers {
             if campaign.is_candidate(*addr) {

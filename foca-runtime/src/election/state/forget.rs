@@ -7,10 +7,13 @@ use std::sync::Arc;
 
 use foca_meta::UserEvent;
 
-use crate::election::state::ElectionState;
+use super::ElectionState;
 use crate::election::voters::describe;
 use crate::metadata::NamedEvent;
 use crate::{Addressable, MemberView};
+
+/// The agent and Python select these lines by their target.
+const LOG_TARGET: &str = "foca_runtime::election::forget";
 
 impl<I: Addressable> ElectionState<I> {
     /// Stops counting the failed candidates that `is_meant` accepts.
@@ -37,7 +40,8 @@ impl<I: Addressable> ElectionState<I> {
     fn stop_counting(&mut self, is_meant: impl Fn(&MemberView<I>) -> bool, reason: &str) {
         for campaign in self.campaigns.iter_mut() {
             for voter in campaign.voters.failed().filter(|it| is_meant(it)) {
-                tracing::info!("the election stops counting {}, {reason}", describe(voter));
+                let voter = describe(voter);
+                tracing::info!(target: LOG_TARGET, "the election stops counting {voter}, {reason}");
             }
             self.is_dirty |= campaign.voters.forget(&is_meant);
         }
