@@ -1,30 +1,57 @@
-//! A snapshot of the members that can give this node a quorum, for its ring and its shards.
+//! A snapshot of an election's voters, which tells whether some of them make a quorum (MAJ-1).
 
 use std::collections::BTreeMap;
 
+use crate::Addressable;
 use crate::election::member_key::MemberKey;
 use crate::election::quorum::Quorum;
 
 pub(crate) struct Electorate<I> {
-    pub(crate) quorum: Quorum,
+    quorum: Quorum,
     /// The active voters, including this node if it is one.
     pub(crate) active: BTreeMap<MemberKey, I>,
     /// The number of voters, including the failed ones that still count.
     pub(crate) voters: usize,
-    /// The voter whose half wins a tie (MAJ-1).
+    /// The voter whose half wins a tie, if there can be one and that voter is active.
     pub(crate) tie_breaker: Option<MemberKey>,
+}
+
+impl<I: Addressable> Electorate<I> {
+    /// Takes the voters, each with whether it is active.
+    pub(crate) fn new<'a>(quorum: Quorum, voters: impl Iterator<Item = (&'a I, bool)>) -> Self
+    where
+        I: 'a,
+    {
+        let (mut active, mut count, mut youngest) = (BTreeMap::new(), 0_usize, None);
+        for (id, is_active) in voters {
+            let addr = MemberKey::new(id);
+            if is_active {
+                active.insert(addr, id.clone());
+            }
+            count += 1;
+            youngest = youngest.max(Some((id.generation(), addr)));
+        }
+
+        // A tie goes to the half with the youngest voter, because a deploy ends the older half.
+        let can_tie = quorum == Quorum::Majority && count.is_multiple_of(2);
+        let youngest = youngest.map(|(_, addr)| addr);
+        Self {
+            quorum,
+            tie_breaker: youngest.filter(|addr| can_tie && active.contains_key(addr)),
+            active,
+            voters: count,
+        }
+    }
 }
 
 impl<I> Electorate<I> {
     /// Returns the number of voters that a quorum needs, given those that `is_reached` accepts.
     pub(crate) fn needed(&self, is_reached: impl FnOnce(&MemberKey) -> bool) -> usize {
-        let is_active = |addr: &_| self.active.contains_key(addr);
-        let wins_tie = self
-            .tie_breaker
-            .filter(is_active)
-            .as_ref()
-            .is_some_and(is_reached);
-        self.quorum.needed(self.voters, wins_tie)
+        if self.tie_breaker.as_ref().is_some_and(is_reached) {
+            self.voters / 2
+        } else {
+            self.quorum.size(self.voters)
+        }
     }
 
     /// Returns whether the active voters that `is_reached` accepts make a quorum.

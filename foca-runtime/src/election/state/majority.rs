@@ -26,9 +26,7 @@ impl<I: Addressable> ElectionState<I> {
     pub(crate) fn needed(&mut self, spec: &Arc<ElectionSpec<I>>) -> usize {
         let unreachable = self.reachability.missed_pings();
         let voters = &self.campaigns.get_or_start(spec).voters;
-        voters
-            .count_reachable(&unreachable)
-            .needed(Quorum::Majority)
+        voters.electorate().needed(|it| !unreachable.contains(it))
     }
 
     /// Describes whom this node waits for, if it lacks a majority or may be shut out.

@@ -1,6 +1,5 @@
 //! The part of the election state that rings and shards use.
 
-use std::collections::BTreeMap;
 use std::mem::replace;
 use std::sync::Arc;
 
@@ -8,7 +7,6 @@ use super::ElectionState;
 use crate::election::Context;
 use crate::election::claim::{Claim, Claims};
 use crate::election::electorate::Electorate;
-use crate::election::member_key::MemberKey;
 use crate::election::quorum::Quorum;
 use crate::election::spec::ElectionSpec;
 use crate::{Addressable, MemberView, View};
@@ -20,7 +18,7 @@ impl<I: Addressable> ElectionState<I> {
         &mut self,
         context: &Context<'_, I>,
         spec: &Arc<ElectionSpec<I>>,
-        matching: BTreeMap<MemberKey, I>,
+        matching: &[&I],
     ) -> Option<Electorate<I>> {
         let campaign = self.campaigns.get_or_start(spec);
         if campaign.is_shut_out() || context.stability.ready_since.is_none() {
@@ -28,12 +26,7 @@ impl<I: Addressable> ElectionState<I> {
         }
         Some(match spec.quorum {
             Quorum::Majority => campaign.voters.electorate(),
-            quorum @ Quorum::Fixed(_) => Electorate {
-                quorum,
-                voters: matching.len(),
-                active: matching,
-                tie_breaker: None,
-            },
+            Quorum::Fixed(_) => Electorate::new(spec.quorum, matching.iter().map(|id| (*id, true))),
         })
     }
 
