@@ -115,6 +115,19 @@ def test_work_that_ends_is_logged_counted_and_restarted(
     assert bool(record.exc_info) == (end != "returns")
 
 
+def test_failures_of_many_shards_do_not_flood_the_log(caplog: pytest.LogCaptureFixture) -> None:
+    async def work(number: int) -> None:
+        raise OSError
+
+    async def main() -> None:
+        async with join() as node:
+            share(node, work, 100)
+            await until(lambda: metric(node, "failures_total") >= 100)
+
+    asyncio.run(main())
+    assert sum("restarts" in line for line in caplog.messages) == 64
+
+
 def test_work_that_swallows_cancellations_keeps_its_shard_until_it_ends(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -189,7 +202,7 @@ def test_end_of_the_event_loop_finishes_cleanups_and_frees_the_name(
 
     for count in 2, 3:
         asyncio.run(main(count))
-    wait_until(lambda: "foca_shards_held" not in node.prometheus())
+    wait_until(lambda: metric(node, "held") == 0)
     asyncio.run(node.leave())
     assert sorted(saved) == [0, 0, 1, 1, 2]
     assert not errors(caplog)

@@ -81,9 +81,11 @@ class Shards(BaseShards):
         # A loop that ends has cancelled all of its tasks, and a repeat would interrupt cleanups.
         for number in self._tasks.keys() - self._stopping:
             self._await_cleanup(number)
-        if not supervisor.cancelled():
-            # In a forked child, this is the `EndedError` of the parent's node.
-            supervisor.exception()
+
+        # A forked child inherits this task, but not the node.
+        error = None if supervisor.cancelled() else supervisor.exception()
+        if error and not isinstance(error, _native.EndedError):
+            logger().error("this member stops its shards of %s", self._name, exc_info=error)
 
     async def _call(self, number: int) -> None:
         await without_exit(self._work(number))

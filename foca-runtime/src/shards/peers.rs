@@ -1,6 +1,7 @@
 //! The claims of a group's peers, including those that outlast their process (SHARD-6).
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 
 use foca_core::Instant;
@@ -14,13 +15,22 @@ use crate::{Addressable, MemberView, View};
 pub(super) struct Peer<I> {
     pub(super) member: MemberView<I>,
     pub(super) claim: Arc<Claim>,
-    /// When the claim ends, if the process has departed.
-    expires_at: Option<Instant>,
+    state: State,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum State {
+    Active,
+    /// The process has departed, and its claim ends at this time.
+    Departed(Instant),
+    /// The process has returned, and its claim may be an old copy until this time.
+    Returned(Instant),
 }
 
 impl<I> Peer<I> {
-    pub(super) const fn is_active(&self) -> bool {
-        self.expires_at.is_none()
+    /// Returns whether the claim is current. Any other claim only keeps us from taking its shards.
+    pub(super) fn is_active(&self) -> bool {
+        self.state == State::Active
     }
 }
 
@@ -32,39 +42,58 @@ impl<I: Addressable> Peers<I> {
         Self(BTreeMap::new())
     }
 
-    /// Replaces the claims of the active peers, and expires those of the departed ones.
+    /// Replaces the claims of the active peers, and expires those of the departed ones. This node
+    /// `is_open` if it may have taken over shards.
     pub(super) fn update(
         &mut self,
-        now: Instant,
-        timing: Timing,
+        (now, timing): (Instant, Timing),
         (view, members): (&View<I>, &dyn MemberTable<I>),
         active: Vec<(MemberView<I>, Arc<Claim>)>,
+        is_open: bool,
     ) {
-        self.0.retain(|_, peer| {
-            // Gossip can revive a peer whose metadata this node still cannot fetch.
+        let mut previous = take(&mut self.0);
+        for (member, claim) in active {
+            // After a partition, a peer's metadata is first the copy from before it.
+            let process = (MemberKey::new(&member.id), member.id.generation());
+            let state = match previous.remove(&process) {
+                None if is_open && !claim.held.is_empty() => State::Returned(now + timing.lease),
+                Some(known) => match known.state {
+                    State::Returned(until) if now < until && known.claim == claim => known.state,
+                    State::Active | State::Departed(_) | State::Returned(_) => State::Active,
+                },
+                None => State::Active,
+            };
+            self.0.insert(
+                process,
+                Peer {
+                    member,
+                    claim,
+                    state,
+                },
+            );
+        }
+
+        for (process, mut peer) in previous {
+            // It has withdrawn its claim, unless gossip has revived it without its metadata.
             let id = &peer.member.id;
             let current = view.get(id.addr());
             if current.is_some_and(|it| it.id == *id && it.value().is_some()) {
-                return false;
+                continue;
             }
 
             // A leave has waited for the guards, even if we missed the claim that said so. A failed
             // peer's lease may have grown like ours, after its last claim.
-            let mut wait = timing.claim_delay;
-            if !members.has_left(id) {
-                wait += peer.claim.lease.max(timing.lease);
-            }
-            now < *peer.expires_at.get_or_insert(now + wait)
-        });
-
-        for (member, claim) in active {
-            let process = (MemberKey::new(&member.id), member.id.generation());
-            let peer = Peer {
-                member,
-                claim,
-                expires_at: None,
+            let expires_at = match peer.state {
+                State::Departed(at) => at,
+                _ if members.has_left(id) => now + timing.claim_delay,
+                State::Active | State::Returned(_) => {
+                    now + peer.claim.lease.max(timing.lease) + timing.claim_delay
+                }
             };
-            self.0.insert(process, peer);
+            if now < expires_at {
+                peer.state = State::Departed(expires_at);
+                self.0.insert(process, peer);
+            }
         }
     }
 
@@ -72,11 +101,21 @@ impl<I: Addressable> Peers<I> {
         self.0.values()
     }
 
+    /// Returns an active peer that holds or wants shard `number` of `count`.
+    pub(super) fn blocker(&self, number: u32, count: u32) -> Option<&Peer<I>> {
+        self.iter()
+            .find(|peer| peer.is_active() && peer.claim.blocks(number, count))
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        self.iter().filter_map(|peer| peer.expires_at).min()
+        let times = self.iter().filter_map(|peer| match peer.state {
+            State::Departed(at) | State::Returned(at) => Some(at),
+            State::Active => None,
+        });
+        times.min()
     }
 }

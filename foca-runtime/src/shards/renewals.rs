@@ -193,3 +193,91 @@ impl Renewals {
         self.voters.get(addr).copied().unwrap_or_default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use foca_core::Config;
+
+    use super::*;
+    use crate::NodeId;
+    use crate::election::quorum::Quorum;
+
+    const DECLINED: Option<&QueryError> = Some(&QueryError::Unanswered);
+
+    fn id(host: u8) -> NodeId {
+        NodeId::new(([10, 0, 0, host], 7946).into(), 1)
+    }
+
+    fn at(millis: u64) -> Instant {
+        Instant::from_micros(100_000_000 + millis * 1_000)
+    }
+
+    /// Host 0 of seven. The query ID of a ping is its host.
+    struct Member(Renewals, Electorate<NodeId>);
+
+    impl Member {
+        fn new() -> Self {
+            let ids = Vec::from_iter((0..7).map(id));
+            let voters = ids.iter().map(|id| (id, true));
+            Self(
+                Renewals::default(),
+                Electorate::new(Quorum::Majority, voters),
+            )
+        }
+
+        fn pings(&mut self, now: Instant) -> Vec<u32> {
+            let mut timing = Timing::default();
+            timing.update(&Config::lan(), 7);
+            let need = Need {
+                electorate: &self.1,
+                me: MemberKey::new(&id(0)),
+                timing,
+                not_before: Instant::ZERO,
+                has_lease: false,
+            };
+            let mut hosts = Vec::new();
+            self.0.renew(now, &need, &mut |peer, _| {
+                hosts.extend((0..7).filter(|host| id(*host as u8) == *peer));
+                hosts.last().copied()
+            });
+            hosts
+        }
+
+        fn confirmed(&self, now: Instant) -> Option<Instant> {
+            self.0.confirmed(now, &self.1, MemberKey::new(&id(0)))
+        }
+    }
+
+    /// Rule: SHARD-5
+    #[test]
+    fn lease_counts_from_the_oldest_request_that_a_quorum_needs() {
+        let mut member = Member::new();
+        let rtt = Duration::from_millis(400);
+        member.0.on_probe_ack(at(500), MemberKey::new(&id(5)), rtt);
+        assert_eq!(member.pings(at(600)), [1, 2]);
+
+        member.0.on_response(1, DECLINED);
+        member.0.on_response(2, Some(&QueryError::NoAnswer));
+        assert_eq!(member.confirmed(at(700)), None);
+        member
+            .0
+            .on_probe_ack(at(1_200), MemberKey::new(&id(6)), rtt);
+        assert_eq!(member.confirmed(at(1_200)), Some(at(100)));
+
+        member.0.on_suspension(at(1_300));
+        assert_eq!(member.confirmed(at(1_300)), None);
+    }
+
+    /// Rule: SHARD-5
+    #[test]
+    fn two_voters_replace_a_silent_one() {
+        let mut member = Member::new();
+        assert_eq!(member.pings(at(0)), [1, 2, 3]);
+        member.0.on_response(1, DECLINED);
+        member.0.on_response(2, DECLINED);
+        assert_eq!(member.pings(at(999)), [0; 0]);
+
+        // The responses of 1 and 2 are nearly due, and so are renewed in the same round.
+        assert_eq!(member.pings(at(1_000)), [1, 2, 4, 5]);
+    }
+}

@@ -38,7 +38,9 @@ pub(super) struct Situation {
     pub(super) is_own: bool,
     /// Whether a peer holds or wants it.
     pub(super) is_blocked: bool,
-    /// Whether a peer holds it.
+    /// Whether an active peer does. The wait for any other claim ends by itself.
+    pub(super) awaits_peer: bool,
+    /// Whether an active peer holds it.
     pub(super) is_held_by_peer: bool,
 }
 
@@ -67,7 +69,8 @@ pub(super) enum Awaited {
 
 pub(super) struct Slot {
     stage: Stage,
-    /// The start of the stage. After a failure, that of an offer is in the future.
+    /// The start of the stage, or of a wish's wait for a peer. After a failure, that of an offer is
+    /// in the future.
     since: Instant,
     /// The number of failures since the work last ran for [`RECOVERY_TIME`].
     failures: u32,
@@ -92,10 +95,15 @@ impl Slot {
 
         match self.stage {
             Stage::Wanted(_) if !situation.is_own => Some(Step::Withdrawn),
-            Stage::Wanted(published) => {
+            Stage::Wanted(None) => None,
+            Stage::Wanted(Some(published)) => {
+                if !situation.awaits_peer {
+                    self.since = now;
+                }
+
                 // A lease outlasts the start of a cut, in which no peer would hear of the wish.
-                let is_heard = situation.confirmed >= Some(published? + claim_delay / 2);
-                let is_due = published? + claim_delay <= now;
+                let is_heard = situation.confirmed >= Some(published + claim_delay / 2);
+                let is_due = published + claim_delay <= now;
                 (is_heard && is_due && !situation.is_blocked).then(|| {
                     self.enter(Stage::Offered, now);
                     Step::Taken
@@ -130,8 +138,10 @@ impl Slot {
 
     /// Records whether the metadata has this node's current claim.
     pub(super) fn on_published(&mut self, now: Instant, is_published: bool) {
-        if let Stage::Wanted(published) = &mut self.stage {
-            *published = is_published.then(|| published.unwrap_or(now));
+        if let Stage::Wanted(published) = self.stage
+            && published.is_some() != is_published
+        {
+            self.enter(Stage::Wanted(is_published.then_some(now)), now);
         }
     }
 

@@ -49,3 +49,30 @@ impl Timing {
 pub(super) fn earlier(at: Instant, by: Duration) -> Instant {
     Instant::ZERO + at.duration_since(Instant::ZERO + by)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Rule: SHARD-5
+    #[test]
+    fn lease_has_the_lengths_in_the_manual_and_never_shrinks() {
+        let tolerant = Config::lan().with(|it| it.pause_tolerance = Duration::from_secs(30));
+        for (config, voters, millis) in [
+            (Config::lan(), 25, [7_000, 1_000]),
+            (Config::lan(), 100, [11_500, 1_000]),
+            (tolerant.unwrap(), 3, [37_500, 1_000]),
+            (Config::fast(), 3, [3_750, 1_000]),
+            (Config::local(), 3, [1_600, 1_000]),
+            (Config::wan(), 3, [20_000, 5_000]),
+        ] {
+            let mut timing = Timing::default();
+            timing.update(&config, voters);
+            timing.update(&config, 1);
+            assert_eq!(
+                [timing.lease, timing.claim_delay].map(|it| it.as_millis()),
+                millis
+            );
+        }
+    }
+}

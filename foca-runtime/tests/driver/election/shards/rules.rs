@@ -3,16 +3,21 @@
 use std::cell::{Cell, RefCell};
 use std::iter::from_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use foca_runtime::limits::VALUE_BYTES_MAX;
+use foca_runtime::protocol::Member;
 use foca_runtime::{Config, NodeId};
 
 use super::service::{Service, Shards};
 use crate::election::jobs::cluster::{SECOND, sleep};
 use crate::support::poll::now_or_never;
-use crate::support::sim::Net;
+use crate::support::sim::{Net, WakeFlag};
 
 const MOMENT: Duration = Duration::from_millis(100);
 
@@ -52,8 +57,16 @@ fn move_wakes_no_watcher_and_logs_one_line_on_each_side() {
     service.run(SECOND);
     let before = updates.get();
 
+    let flag = Arc::new(WakeFlag(AtomicBool::new(false)));
+    let waker = Waker::from(Arc::clone(&flag));
+    let mut election = service.process(observer).election.clone();
+    assert_eq!(now_or_never(election.changed()), Some(Ok(())));
+    let changed = pin!(election.changed()).poll(&mut Context::from_waker(&waker));
+    assert!(changed.is_pending());
+
     service.share(taker);
     service.run(10 * SECOND);
+    assert!(!flag.0.load(Ordering::Relaxed));
     assert_eq!((service.loads(), updates.get()), (vec![6, 0, 6], before));
     assert!(!service.node(observer).prometheus().contains("foca_shards"));
 
@@ -142,6 +155,22 @@ fn wishes_that_cross_within_a_second_give_one_holder() {
         service.run(10 * SECOND);
         service.assert_even();
     }
+}
+
+/// Rule: SHARD-3
+#[test]
+fn wishes_of_members_that_divide_differently_block_each_other() {
+    let mut service = Service::new(Config::lan());
+    service.quorum = Some(1);
+    let web = service.add_idle(|it| it);
+    let mail = service.add_idle(|it| it.tags([("role", "mail")]));
+    let election = service.node(mail).election(|it| it.tag("role") == "mail");
+    service.process(mail).election = election.quorum(1);
+    service.run(5 * SECOND);
+    service.share(web);
+    service.share(mail);
+    service.run(20 * SECOND);
+    assert_eq!((service.starts(), service.logged("cannot move")), (0, 2));
 }
 
 /// Rule: SHARD-3
@@ -321,6 +350,68 @@ fn claim_outlasts_a_process_whose_address_is_reused() {
     service.start_at(0, |it| it);
     let time = time_until(&mut service, |it| it.is_even(&[1, 2]));
     assert!((8 * SECOND..10 * SECOND).contains(&time), "{time:?}");
+}
+
+/// Rule: SHARD-6
+#[test]
+fn claim_lasts_for_our_longer_lease_even_if_gossip_revives_its_process() {
+    let mut service = Service::new(Config::lan());
+    service.add_with(|it| it.pause_tolerance(Duration::ZERO));
+    service.add();
+    service.add();
+    service.run(35 * SECOND);
+    let (id, lost) = (service.node(0).identity(), service.working(0));
+    service.kill(0);
+    time_until(&mut service, |it| it.node(1).view().len() == 2);
+    service.run(SECOND);
+
+    let mut revived = Member::alive(id);
+    revived.incarnation = 9;
+    service.node(1).merge([revived]).expect("a running node");
+    service.run(6 * SECOND);
+    let taken = [service.working(1), service.working(2)].concat();
+    assert!(taken.iter().all(|it| !lost.contains(it)));
+    time_until(&mut service, |it| it.is_even(&[1, 2]));
+}
+
+/// Rule: SHARD-6, SHARD-8
+#[test]
+fn old_claim_of_a_returning_peer_is_no_conflict_and_moves_nothing() {
+    let mut service = Service::settled(5);
+    service.cut_off(&[0, 1]);
+    service.run(40 * SECOND);
+    let starts = service.starts();
+    service.net.heal();
+    time_until(&mut service, |it| it.node(2).view().len() == 5);
+    service.run(4 * SECOND);
+    assert_eq!(
+        (service.loads(), service.starts()),
+        (vec![0, 0, 4, 4, 4], starts)
+    );
+
+    service.run(20 * SECOND);
+    service.assert_even();
+    assert_eq!(service.logged("holds it too"), 0);
+}
+
+/// Rule: SHARD-6
+#[test]
+fn restarted_task_respects_a_claim_that_failed_before_it() {
+    let mut service = Service::new(Config::lan());
+    service.count = 1;
+    let hosts = [(); 3].map(|()| service.add_idle(|it| it));
+    service.run(35 * SECOND);
+    service.share(hosts[0]);
+    service.run(5 * SECOND);
+
+    let election = service.process(hosts[1]).election.clone();
+    let shards = election.shards("web", 1);
+    service.run(MOMENT);
+    drop(shards);
+    service.kill(hosts[0]);
+    time_until(&mut service, |it| it.node(1).view().len() == 2);
+    service.share(hosts[1]);
+    assert!(time_until(&mut service, |it| it.loads() == [1, 0]) > 7 * SECOND);
 }
 
 /// Rule: SHARD-7

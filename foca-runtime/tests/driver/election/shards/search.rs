@@ -38,6 +38,8 @@ struct Search {
     cleanup_max: Duration,
     loss: u64,
     has_busy_tags: bool,
+    /// Whether a host has paused beyond its lease.
+    has_paused: bool,
     history: Vec<String>,
 }
 
@@ -67,6 +69,7 @@ impl Search {
             cleanup_max,
             loss,
             has_busy_tags,
+            has_paused: false,
             history,
         }
     }
@@ -235,6 +238,7 @@ impl Search {
 
         self.service.run(Duration::ZERO);
         if time > self.lease {
+            self.has_paused = true;
             let has_stopped = side.iter().all(|it| self.service.working(*it).is_empty());
             self.check(has_stopped, "a host stops at once if its lease has ended");
         }
@@ -308,6 +312,8 @@ impl Search {
 
         self.faults();
         self.expect_recovery();
+        let conflicts = self.service.logged("holds it too");
+        self.check(conflicts == 0 || self.has_paused, "no conflict is reported");
         self.crash();
         self.expect_recovery();
     }
