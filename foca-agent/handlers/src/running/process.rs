@@ -17,7 +17,7 @@ use http_body::Body as _;
 use nix::sys::signal::Signal;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, ChildStdin};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::warn;
 
 /// Time that a timed-out command gets to exit after SIGTERM, before it is sent SIGKILL.
@@ -162,28 +162,37 @@ async fn supervise(
     time_limit: Duration,
     stop: impl Future<Output = Instant>,
 ) -> io::Result<(Outcome, i32)> {
-    let deadline = tokio::select! {
-        exit = wait_within(group, time_limit) => return exit,
-        deadline = stop => deadline,
-    };
-    group.signal(Signal::SIGTERM);
-    // The shell can exit before a script that it has started has cleaned up.
-    while group.is_running() && Instant::now() < deadline {
-        sleep(POLL_INTERVAL).await;
+    let mut stop = pin!(stop);
+    tokio::select! {
+        exit = timeout(time_limit, group.leader.wait()) => {
+            if let Ok(status) = exit {
+                return Ok(match exit_code(status?) {
+                    0 => (Outcome::Succeeded, 0),
+                    code => (Outcome::Failed, code.into()),
+                });
+            }
+        }
+        deadline = &mut stop => {
+            group.signal(Signal::SIGTERM);
+            // The shell can exit before a script that it has started has cleaned up.
+            while group.is_running() && Instant::now() < deadline {
+                sleep(POLL_INTERVAL).await;
+            }
+            return Ok((Outcome::Failed, TERMINATED));
+        }
     }
-    Ok((Outcome::Failed, TERMINATED))
-}
 
-async fn wait_within(group: &mut Group, time_limit: Duration) -> io::Result<(Outcome, i32)> {
-    let Ok(status) = timeout(time_limit, group.leader.wait()).await else {
+    // The command has timed out. A stop must not cancel its SIGKILL, if that is due in time.
+    group.signal(Signal::SIGTERM);
+    let kill = async {
         group.stop_within(KILL_GRACE_PERIOD).await;
         let _ = group.leader.wait().await;
-        return Ok((Outcome::TimedOut, TERMINATED));
     };
-    Ok(match exit_code(status?) {
-        0 => (Outcome::Succeeded, 0),
-        code => (Outcome::Failed, code.into()),
-    })
+    tokio::select! {
+        () = kill => {}
+        () = async { sleep_until(stop.await).await } => {}
+    }
+    Ok((Outcome::TimedOut, TERMINATED))
 }
 
 /// Spawns `cat` to discard whatever a handler's background jobs still write to `pipe`, because
@@ -252,6 +261,8 @@ mod tests {
     use std::time::Instant;
 
     use foca_agent_support::with_timeout;
+    use nix::sys::signal::kill;
+    use nix::unistd::Pid;
     use tokio::task::spawn_blocking;
     use tokio::time::{advance, pause, resume};
 
@@ -339,12 +350,16 @@ mod tests {
     }
 
     /// Runs `script`, waits for its first byte of output, pauses the clock and then awaits `then`.
-    async fn once_ready(script: &str, then: impl Future) -> RunOutput {
+    async fn once_ready(
+        script: &str,
+        stop: impl Future<Output = tokio::time::Instant>,
+        then: impl Future,
+    ) -> RunOutput {
         let (mut reader, writer) = io::pipe().expect("a pipe");
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]).stdout(writer);
         let ready = spawn_blocking(move || reader.read_exact(&mut [0]));
-        let run = run(command, Body::from(String::new()), TEN_SECONDS, pending());
+        let run = run(command, Body::from(String::new()), TEN_SECONDS, stop);
         let and_then = async {
             with_timeout(ready)
                 .await
@@ -378,7 +393,7 @@ mod tests {
             advance(TEN_SECONDS).await;
             resume();
         };
-        let output = once_ready(script, then).await;
+        let output = once_ready(script, pending(), then).await;
         assert_eq!((output.outcome, output.code), (Outcome::TimedOut, 143));
         assert!(output.stderr.ends_with(b"bye\n"));
     }
@@ -389,12 +404,39 @@ mod tests {
         let real_start = Instant::now();
         let mut ready_at = start;
         let then = async { ready_at = tokio::time::Instant::now() };
-        let output = once_ready("trap '' TERM; echo; sleep 600", then).await;
+        let output = once_ready("trap '' TERM; echo; sleep 600", pending(), then).await;
         assert_eq!(output.outcome, Outcome::TimedOut);
 
         // The shell starts in real time, which can take seconds on a slow machine.
         assert!(start.elapsed().as_secs() >= 15 && ready_at.elapsed().as_secs() < 18);
         assert!(real_start.elapsed().as_secs() < 100, "it was not killed");
+    }
+
+    /// Stops a command `delay` after its timeout, whose SIGTERM it ignores. Returns whether it was
+    /// killed.
+    async fn stop_after_timeout(delay: Duration, cleanup_time: Duration) -> bool {
+        let stop = async {
+            sleep(TEN_SECONDS + delay).await;
+            // The clock must not skip to the deadline while the kernel ends the process.
+            resume();
+            tokio::time::Instant::now() + cleanup_time
+        };
+        let script = "trap '' TERM; echo $$ >&2; echo; exec sleep 600";
+        let output = once_ready(script, stop, async {}).await;
+        let pid = String::from_utf8_lossy(&output.stderr).trim().parse();
+        let is_gone = kill(Pid::from_raw(pid.expect("its stderr")), Signal::SIGKILL).is_err();
+        assert_eq!(output.outcome, Outcome::TimedOut);
+        is_gone
+    }
+
+    #[tokio::test]
+    async fn stop_does_not_cancel_the_sigkill_of_a_timeout() {
+        assert!(stop_after_timeout(Duration::from_millis(4_500), TEN_SECONDS).await);
+    }
+
+    #[tokio::test]
+    async fn stop_does_not_wait_for_a_sigkill_beyond_its_deadline() {
+        assert!(!stop_after_timeout(Duration::from_millis(500), Duration::ZERO).await);
     }
 
     const TEN_SECONDS: Duration = Duration::from_secs(10);
