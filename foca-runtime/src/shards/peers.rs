@@ -55,16 +55,13 @@ impl<I: Addressable> Peers<I> {
         for (member, claim) in active {
             // After a partition, a peer's metadata is first the copy from before it.
             let process = (MemberKey::new(&member.id), member.id.generation());
-            let unconfirmed = State::Returned(now + timing.lease);
-            let state = match previous
-                .remove(&process)
-                .map(|it| (it.state, it.claim == claim))
-            {
-                None if is_open && !claim.held.is_empty() => unconfirmed,
-                // This node may itself be cut off, and unable to fetch the current claim.
-                Some((State::Returned(_), true)) if !is_open => unconfirmed,
-                Some((State::Returned(until), true)) if now < until => State::Returned(until),
-                Some(_) | None => State::Active,
+            let state = match previous.remove(&process) {
+                None if is_open && !claim.held.is_empty() => State::Returned(now + timing.lease),
+                Some(known) => match known.state {
+                    State::Returned(until) if now < until && known.claim == claim => known.state,
+                    State::Active | State::Departed(_) | State::Returned(_) => State::Active,
+                },
+                None => State::Active,
             };
             self.0.insert(
                 process,

@@ -11,7 +11,6 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use foca_runtime::limits::VALUE_BYTES_MAX;
-use foca_runtime::protocol::Member;
 use foca_runtime::{Config, NodeId};
 
 use super::service::{Service, Shards};
@@ -318,6 +317,27 @@ fn short_pause_and_heavy_loss_move_nothing() {
 
 /// Rule: SHARD-5
 #[test]
+fn probes_alone_renew_the_leases_of_three() {
+    let mut service = Service::new(Config::lan());
+    let hosts = [(); 3].map(|()| service.add_idle(|it| it));
+    let idle_traffic = |service: &mut Service| {
+        let received = |it: &Service| it.node(0).driver_stats().datagrams_received;
+        service.run(30 * SECOND);
+        let before = received(service);
+        service.run(60 * SECOND);
+        received(service) - before
+    };
+    let without = idle_traffic(&mut service);
+    hosts.into_iter().for_each(|host| service.share(host));
+    let with = idle_traffic(&mut service);
+    assert!(
+        with < without * 6 / 5,
+        "{with} datagrams instead of {without}"
+    );
+}
+
+/// Rule: SHARD-5
+#[test]
 fn system_suspend_ends_the_lease() {
     let mut service = Service::settled(3);
     service.net.socket(0, |it| it.suspended += 7 * SECOND);
@@ -354,24 +374,33 @@ fn claim_outlasts_a_process_whose_address_is_reused() {
 
 /// Rule: SHARD-6
 #[test]
-fn claim_lasts_for_our_longer_lease_even_if_gossip_revives_its_process() {
+fn claim_lasts_for_our_lease_if_that_is_longer() {
     let mut service = Service::new(Config::lan());
     service.add_with(|it| it.pause_tolerance(Duration::ZERO));
     service.add();
     service.add();
     service.run(35 * SECOND);
-    let (id, lost) = (service.node(0).identity(), service.working(0));
     service.kill(0);
     time_until(&mut service, |it| it.node(1).view().len() == 2);
-    service.run(SECOND);
+    assert!(time_until(&mut service, |it| it.is_even(&[1, 2])) > 7 * SECOND);
+}
 
-    let mut revived = Member::alive(id);
-    revived.incarnation = 9;
-    service.node(1).merge([revived]).expect("a running node");
-    service.run(6 * SECOND);
-    let taken = [service.working(1), service.working(2)].concat();
-    assert!(taken.iter().all(|it| !lost.contains(it)));
-    time_until(&mut service, |it| it.is_even(&[1, 2]));
+/// Rule: SHARD-6, SHARD-8
+#[test]
+fn claim_of_a_returning_peer_is_a_conflict_once_it_has_lasted_for_a_lease() {
+    let mut service = Service::new(Config::lan());
+    let hosts = [(); 2].map(|()| service.add_idle(|it| it));
+    service.run(5 * SECOND);
+    service.cut_off(&[0]);
+    service.run(30 * SECOND);
+    hosts.into_iter().for_each(|host| service.share(host));
+    service.run(5 * SECOND);
+    assert_eq!(service.loads(), [12, 12]);
+
+    service.net.heal();
+    service.run(30 * SECOND);
+    assert!(service.is_even(&hosts));
+    assert!(service.logged("holds it too") > 0);
 }
 
 /// Rule: SHARD-6, SHARD-8

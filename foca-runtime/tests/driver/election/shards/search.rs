@@ -38,8 +38,6 @@ struct Search {
     cleanup_max: Duration,
     loss: u64,
     has_busy_tags: bool,
-    /// Whether a host has paused beyond its lease.
-    has_paused: bool,
     history: Vec<String>,
 }
 
@@ -69,7 +67,6 @@ impl Search {
             cleanup_max,
             loss,
             has_busy_tags,
-            has_paused: false,
             history,
         }
     }
@@ -238,7 +235,6 @@ impl Search {
 
         self.service.run(Duration::ZERO);
         if time > self.lease {
-            self.has_paused = true;
             let has_stopped = side.iter().all(|it| self.service.working(*it).is_empty());
             self.check(has_stopped, "a host stops at once if its lease has ended");
         }
@@ -261,6 +257,14 @@ impl Search {
         let cleanup = self.cleanup_max * self.random.below(3) as u32 / 2;
         self.service.cleanup.set(cleanup);
         self.run(self.periods(30));
+
+        // Only after partitions in quick succession can an old claim pass for a current one.
+        self.cut();
+        self.expect_recovery();
+        let conflicts = self.service.logged("holds it too");
+        self.check(conflicts == 0, "a single partition causes no conflict");
+
+        self.run(self.periods(10));
         for _ in 0..3 {
             match self.random.below(3) {
                 0 => self.pause(),
@@ -312,8 +316,6 @@ impl Search {
 
         self.faults();
         self.expect_recovery();
-        let conflicts = self.service.logged("holds it too");
-        self.check(conflicts == 0 || self.has_paused, "no conflict is reported");
         self.crash();
         self.expect_recovery();
     }
