@@ -87,7 +87,7 @@ impl ShardSet {
         digit.is_some_and(|digit| digit & (1 << (number % 4)) != 0)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.0.iter().all(|digit| *digit == 0)
     }
 }

@@ -23,7 +23,10 @@ enum State {
     Active,
     /// The process has departed, and its claim ends at this time.
     Departed(Instant),
-    /// The process has returned, and its claim may be an old copy until this time.
+    /// The claim has ended. It is kept to recognise it, because if the process was only cut off,
+    /// its metadata is first the copy from before the partition.
+    Expired,
+    /// The process has returned with the expired claim, which may be that copy until this time.
     Returned(Instant),
 }
 
@@ -42,26 +45,21 @@ impl<I: Addressable> Peers<I> {
         Self(BTreeMap::new())
     }
 
-    /// Replaces the claims of the active peers, and expires those of the departed ones. This node
-    /// `is_open` if it may have taken over shards.
+    /// Replaces the claims of the active peers, and expires those of the departed ones.
     pub(super) fn update(
         &mut self,
         (now, timing): (Instant, Timing),
         (view, members): (&View<I>, &dyn MemberTable<I>),
         active: Vec<(MemberView<I>, Arc<Claim>)>,
-        is_open: bool,
     ) {
         let mut previous = take(&mut self.0);
         for (member, claim) in active {
-            // After a partition, a peer's metadata is first the copy from before it.
             let process = (MemberKey::new(&member.id), member.id.generation());
-            let state = match previous.remove(&process) {
-                None if is_open && !claim.held.is_empty() => State::Returned(now + timing.lease),
-                Some(known) => match known.state {
-                    State::Returned(until) if now < until && known.claim == claim => known.state,
-                    State::Active | State::Departed(_) | State::Returned(_) => State::Active,
-                },
-                None => State::Active,
+            let unchanged = previous.remove(&process).filter(|it| it.claim == claim);
+            let state = match unchanged.map(|it| it.state) {
+                Some(State::Expired) => State::Returned(now + timing.lease),
+                Some(State::Returned(until)) if now < until => State::Returned(until),
+                Some(_) | None => State::Active,
             };
             self.0.insert(
                 process,
@@ -83,22 +81,27 @@ impl<I: Addressable> Peers<I> {
 
             // A leave has waited for the guards, even if we missed the claim that said so. A failed
             // peer's lease may have grown like ours, after its last claim.
-            let expires_at = match peer.state {
-                State::Departed(at) => at,
-                _ if members.has_left(id) => now + timing.claim_delay,
-                State::Active | State::Returned(_) => {
-                    now + peer.claim.lease.max(timing.lease) + timing.claim_delay
+            let has_left = members.has_left(id);
+            let lease = peer.claim.lease.max(timing.lease);
+            let is_replaced = current.is_some_and(|it| it.id != *id);
+            peer.state = match peer.state {
+                State::Active | State::Returned(_) if has_left => {
+                    State::Departed(now + timing.claim_delay)
                 }
+                State::Active | State::Returned(_) => {
+                    State::Departed(now + lease + timing.claim_delay)
+                }
+                State::Departed(at) if now < at => State::Departed(at),
+                _ if has_left || is_replaced || !members.contains(id.addr()) => continue,
+                State::Departed(_) | State::Expired => State::Expired,
             };
-            if now < expires_at {
-                peer.state = State::Departed(expires_at);
-                self.0.insert(process, peer);
-            }
+            self.0.insert(process, peer);
         }
     }
 
+    /// Returns the peers whose claims count.
     pub(super) fn iter(&self) -> impl Iterator<Item = &Peer<I>> {
-        self.0.values()
+        self.0.values().filter(|peer| peer.state != State::Expired)
     }
 
     /// Returns an active peer that holds or wants shard `number` of `count`.
@@ -108,13 +111,13 @@ impl<I: Addressable> Peers<I> {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.iter().next().is_none()
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let times = self.iter().filter_map(|peer| match peer.state {
             State::Departed(at) | State::Returned(at) => Some(at),
-            State::Active => None,
+            State::Active | State::Expired => None,
         });
         times.min()
     }

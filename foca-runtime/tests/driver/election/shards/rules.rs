@@ -385,22 +385,29 @@ fn claim_lasts_for_our_lease_if_that_is_longer() {
     assert!(time_until(&mut service, |it| it.is_even(&[1, 2])) > 7 * SECOND);
 }
 
-/// Rule: SHARD-6, SHARD-8
+/// Rule: SHARD-6
 #[test]
-fn claim_of_a_returning_peer_is_a_conflict_once_it_has_lasted_for_a_lease() {
-    let mut service = Service::new(Config::lan());
-    let hosts = [(); 2].map(|()| service.add_idle(|it| it));
-    service.run(5 * SECOND);
-    service.cut_off(&[0]);
-    service.run(30 * SECOND);
-    hosts.into_iter().for_each(|host| service.share(host));
-    service.run(5 * SECOND);
-    assert_eq!(service.loads(), [12, 12]);
-
+fn unchanged_claim_of_a_returning_peer_is_current_after_a_lease() {
+    let mut service = Service::settled(2);
+    let host = service.add_with(|it| it.tags([("role", "worker"), ("weight", "0")]));
+    service.run(35 * SECOND);
+    service.cut_off(&[host]);
+    service.run(40 * SECOND);
     service.net.heal();
-    service.run(30 * SECOND);
-    assert!(service.is_even(&hosts));
-    assert!(service.logged("holds it too") > 0);
+    time_until(&mut service, |it| {
+        (0..12).all(|number| it.shards(host).holder(number).is_some())
+    });
+}
+
+/// Rule: SHARD-5
+#[test]
+fn lease_ends_at_once_when_too_many_voters_have_failed() {
+    // A firewall that rejects makes both sides declare each other failed within seconds.
+    let mut service = Service::settled(5);
+    service.reject(&[0, 1]);
+    let time = time_until(&mut service, |it| it.node(0).view().len() == 2);
+    assert!(time < 5 * SECOND, "{time:?}");
+    assert_eq!(service.working(0), [0; 0]);
 }
 
 /// Rule: SHARD-6, SHARD-8

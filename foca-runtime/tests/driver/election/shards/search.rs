@@ -12,7 +12,6 @@ use foca_runtime::Config;
 
 use super::service::Service;
 use crate::election::jobs::cluster::{SECOND, sleep};
-use crate::support::sim::Net;
 
 /// A configuration, with its lease, its claim delay and the time for a cleanup in a partition, all
 /// in milliseconds.
@@ -195,7 +194,7 @@ impl Search {
             0 => self.service.net.cut(&side, &rest),
             1 => self.service.net.cut_one_way(&side, &rest),
             2 => self.service.net.cut_one_way(&rest, &side),
-            _ => self.reject(&side, &rest),
+            _ => self.service.reject(&side),
         }
 
         if self.random.below(4) == 0 {
@@ -211,17 +210,6 @@ impl Search {
         self.service.net.heal();
         for host in self.service.hosts() {
             self.service.net.socket(host, |it| it.rejected_by.clear());
-        }
-    }
-
-    fn reject(&self, side: &[u16], rest: &[u16]) {
-        for (from, to) in [(side, rest), (rest, side)] {
-            for host in from {
-                let addrs = to.iter().copied().map(Net::addr);
-                self.service
-                    .net
-                    .socket(*host, |it| it.rejected_by.extend(addrs));
-            }
         }
     }
 

@@ -208,6 +208,17 @@ impl Service {
         self.net.cut(side, &self.others(side));
     }
 
+    /// Cuts off `side` with a firewall that rejects packets.
+    pub(super) fn reject(&self, side: &[u16]) {
+        let rest = self.others(side);
+        for (from, to) in [(side, &*rest), (&rest, side)] {
+            for host in from {
+                let addrs = to.iter().copied().map(Net::addr);
+                self.net.socket(*host, |it| it.rejected_by.extend(addrs));
+            }
+        }
+    }
+
     pub(super) fn pause(&mut self, hosts: &[u16], is_paused: bool) {
         for host in hosts {
             self.process(*host).is_paused = is_paused;
