@@ -158,12 +158,12 @@ def test_bad_arguments_and_a_second_declaration_are_refused() -> None:
 
     async def main() -> None:
         async with join() as node:
-            for count in 0, 1025:
+            for count in 0, 1025, "4", True:
                 with pytest.raises(ValueError, match="from 1 to 1024"):
                     share(node, idle, count)
-            for work, count in (idle, "4"), (idle, True), (with_db, 4), (lambda n: idle(n), 4):
+            for work in with_db, lambda number: idle(number):
                 with pytest.raises(TypeError):
-                    share(node, work, count)
+                    share(node, work)
             assert not node.shards
 
             share(node, idle)
