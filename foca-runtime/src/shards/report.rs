@@ -110,7 +110,7 @@ impl Report {
     pub(super) fn on_lapse(&self) {
         warn!(
             "this member gives up its shards of {}, because its lease has ended: it was paused, or \
-             too few candidates respond to its pings",
+             too few candidates are running and respond to its pings",
             self.name
         );
     }
@@ -119,7 +119,7 @@ impl Report {
         if since + SHARD_RELEASE_TIMEOUT <= now && self.lease_log.admit(now) {
             warn!(
                 "this member takes no shard of {}, because it has no lease: too few candidates \
-                 respond to its pings",
+                 are running and respond to its pings",
                 self.name
             );
         }
