@@ -15,7 +15,7 @@ With the `lan` preset on good links, the rules include these:
 
 The exceptions are TRADE_OFFS, which are deliberate and each have a ceiling, and the LIMITS that the
 manual states. `--first N --cases 1` repeats one case, and `--agents 1000` tries a large cluster.
-The gate runs the first 100 of the 400 cases, as the step `deployments`.
+`.ci/run deployments` runs only the first 100 of the 400 cases.
 """
 
 import argparse
