@@ -45,7 +45,7 @@ spec:
         labelSelector: {matchLabels: {app: foca}}
       containers:
       - name: foca-agent
-        image: foca-agent:0.5.0   # build it from the Dockerfile
+        image: foca-agent:0.6.0   # build it from the Dockerfile
         command: [foca-agent, run]
         args:
         - --identity=$(POD_IP)
