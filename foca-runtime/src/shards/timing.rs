@@ -51,8 +51,19 @@ pub(super) fn earlier(at: Instant, by: Duration) -> Instant {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
+
+    pub(crate) const fn at(seconds: u64) -> Instant {
+        Instant::from_micros(seconds * 1_000_000)
+    }
+
+    /// Returns a lease of 7 s and a claim delay of 1 s.
+    pub(in super::super) fn lan() -> Timing {
+        let mut timing = Timing::default();
+        timing.update(&Config::lan(), 3);
+        timing
+    }
 
     /// Rule: SHARD-5
     #[test]

@@ -3,14 +3,16 @@
 //! It reads a `Schedule` as JSON from stdin, and prints a JSON array of samples for each scrape.
 //! The tests of the alert rules give those to `promtool`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::io::{self, Write};
 use std::net::SocketAddr;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use foca_core::{Config, Instant, Member, State};
-use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec, Shard, Shards};
 use foca_sim_network::levels::DriverMachine;
 use foca_sim_network::{Link, Network};
 use serde::Deserialize;
@@ -24,6 +26,8 @@ struct Schedule {
     profile: Profile,
     loss_percent: u32,
     random_seed: u64,
+    /// The number of shards that all nodes share, if any.
+    shards: Option<u32>,
     /// The names of the metrics to print.
     metrics: BTreeSet<String>,
     /// The actions in order, each with its second.
@@ -104,6 +108,29 @@ impl Schedule {
     }
 }
 
+/// A node's work on shards.
+struct Replica {
+    shards: Shards,
+    guards: Vec<Shard>,
+}
+
+impl Replica {
+    fn new(node: &Handle, count: u32) -> Self {
+        Self {
+            shards: node.election(|_| true).majority().shards("web", count),
+            guards: Vec::new(),
+        }
+    }
+
+    fn work(&mut self) {
+        self.guards.retain(|shard| !shard.is_revoked());
+        let mut cx = Context::from_waker(Waker::noop());
+        while let Poll::Ready(Some(shard)) = pin!(self.shards.next()).poll(&mut cx) {
+            self.guards.push(shard);
+        }
+    }
+}
+
 fn command<R>(
     network: &mut Network<DriverMachine>,
     addr: &SocketAddr,
@@ -135,11 +162,26 @@ fn main() -> Result<(), Box<dyn Error>> {
     network.omit_payloads_from_trace();
 
     let start = network.now();
+    let mut replicas = BTreeMap::<SocketAddr, Replica>::new();
     for (second, action) in &schedule.steps {
         let now = start + Duration::from_secs(*second);
+        while !replicas.is_empty() && network.now() < now {
+            network.run_until(network.now() + Duration::from_secs(1));
+            for (addr, replica) in &mut replicas {
+                network.with(addr, |driver, now| driver.command(now, |_| replica.work()));
+            }
+        }
         network.run_until(now);
+
         match action {
-            Action::Start(process) => network.insert(process.addr, schedule.start(process, now)),
+            Action::Start(process) => {
+                let addr = process.addr;
+                network.insert(addr, schedule.start(process, now));
+                if let Some(count) = schedule.shards {
+                    let replica = command(&mut network, &addr, |node| Replica::new(node, count));
+                    replicas.insert(addr, replica);
+                }
+            }
             Action::Leave(addr) => command(&mut network, addr, Handle::leave),
             Action::Kill(addr) => drop(network.kill(addr)),
             Action::PowerOff(addr) => drop(network.remove(addr)),

@@ -23,6 +23,8 @@ pub(crate) const SECOND: Duration = Duration::from_secs(1);
 thread_local! {
     /// The network's time, and the Unix time on the host that is running.
     static CLOCKS: Cell<(Instant, Duration)> = const { Cell::new((Instant::ZERO, Duration::ZERO)) };
+    /// The total time for which applications find their machine to have been suspended.
+    pub(crate) static SUSPENDED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     /// When a sleeping task must next be polled.
     static ALARM: Cell<Option<Instant>> = const { Cell::new(None) };
 }
@@ -95,7 +97,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn new(quorum: usize) -> Self {
         let net = Net::new();
-        let clock = Clock::new(|| CLOCKS.get().0);
+        let clock = Clock::new(|| CLOCKS.get().0).with_suspended(|| SUSPENDED.get());
         net.set_clock(clock.with_wall_clock(|| UNIX_EPOCH + CLOCKS.get().1));
         Self {
             net,

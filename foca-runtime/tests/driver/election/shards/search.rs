@@ -206,11 +206,77 @@ impl Search {
             self.run_up_to(self.periods(15));
         }
 
+        self.heal();
+    }
+
+    fn heal(&mut self) {
         self.note("that heals");
         self.service.net.heal();
         for host in self.service.hosts() {
             self.service.net.socket(host, |it| it.rejected_by.clear());
         }
+    }
+
+    /// Rejects a host for less than its lease, and then cuts off another, which takes it for failed.
+    fn two_outages(&mut self) {
+        let mut hosts = self.service.hosts();
+        let [first, second] = [(); 2].map(|()| hosts.remove(self.random.below(hosts.len())));
+        self.note(&format!("{first} is rejected"));
+        self.service.reject(&[first]);
+        self.run(self.lease * 2 / 5);
+        self.run_up_to(self.lease * 2 / 5);
+        self.heal();
+
+        self.note(&format!("{second} is cut off"));
+        self.service.cut_off(&[second]);
+        self.run(2 * self.lease);
+        self.heal();
+    }
+
+    /// Cuts off a host as it drains, so that it misses the claims of its successors.
+    fn undrain_after_a_cut(&mut self) {
+        let host = self.pick(1)[0];
+        self.note(&format!("{host} drains, and is cut off"));
+        let node = self.service.node(host);
+        node.set_tag("drain", "stop").expect("room");
+        self.service.cut_off(&[host]);
+        self.run(self.lease * 3 / 2);
+        self.run_up_to(self.lease);
+        self.heal();
+
+        self.run_up_to(self.claim_delay / 4);
+        self.note(&format!("{host} undrains"));
+        self.service.node(host).set_tag("drain", "").expect("room");
+    }
+
+    fn crash_loop(&mut self) {
+        let host = self.pick(1)[0];
+        for _ in 0..5 {
+            self.note(&format!("{host} crashes"));
+            self.service.kill(host);
+            self.run_up_to(2 * self.claim_delay);
+            self.service.start_at(host, |config| config);
+            self.service.share(host);
+            self.run_up_to(3 * self.claim_delay);
+        }
+    }
+
+    /// Has a newcomer stall again and again, but within its lease. It must still get its share.
+    fn stalls(&mut self) {
+        self.add();
+        let hosts = self.service.hosts();
+        let host = hosts[hosts.len() - 1];
+        self.note(&format!("{host} starts, and keeps stalling"));
+        for _ in 0..100 {
+            self.service.pause(&[host], true);
+            self.run_up_to(self.lease / 3);
+            self.service.pause(&[host], false);
+            self.run(self.periods(1));
+            if self.service.is_even(&hosts) {
+                return;
+            }
+        }
+        self.check(false, "a host that stalls gets its share");
     }
 
     fn pause(&mut self) {
@@ -307,6 +373,28 @@ impl Search {
         self.crash();
         self.expect_recovery();
     }
+
+    /// Runs the schedules that leave a host with outdated claims, which `faults` rarely draws.
+    fn search_stale_claims(mut self) {
+        for _ in 0..HOSTS[0] {
+            self.add();
+        }
+        self.service.cleanup.set(self.cleanup_max / 2);
+        self.expect_recovery();
+
+        let schedules = [
+            Self::two_outages,
+            Self::undrain_after_a_cut,
+            Self::crash_loop,
+            Self::stalls,
+        ];
+        for schedule in schedules {
+            // Until then, a new or returned voter would stop counting as soon as it fails (MAJ-3).
+            self.run(self.periods(30));
+            schedule(&mut self);
+            self.expect_recovery();
+        }
+    }
 }
 
 /// Rule: SHARD-2, SHARD-3, SHARD-4, SHARD-5, SHARD-6, SHARD-7, SHARD-11
@@ -314,5 +402,13 @@ impl Search {
 fn no_shard_has_two_holders_and_all_run_again() {
     for seed in 0..seed_count(repeats(16)) {
         Search::new(seed.into()).search();
+    }
+}
+
+/// Rule: SHARD-3, SHARD-6, SHARD-7
+#[test]
+fn no_shard_is_taken_on_stale_claims() {
+    for seed in 0..seed_count(repeats(16)) {
+        Search::new(seed.into()).search_stale_claims();
     }
 }
