@@ -19,7 +19,7 @@ fn main() {
         .package("kv")
         .name("Kv")
         .method(method("execute", "Execute", "Command", "Reply"))
-        .method(method("fetch", "Fetch", "FetchRequest", "Shard"))
+        .method(method("fetch", "Fetch", "FetchRequest", "Bucket"))
         .method(method("release", "Release", "ReleaseRequest", "Empty"));
     Builder::new().compile(&[service.build()]);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A sharded cache that replicates each value to two members in different zones.
+//! A distributed cache that replicates each value to two members in different zones.
 //!
 //! Run it in two terminals:
 //!

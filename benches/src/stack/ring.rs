@@ -1,4 +1,4 @@
-//! An application that shards keys over the load generator's members.
+//! An application that spreads keys over the load generator's members.
 
 use std::hint::black_box;
 use std::io;

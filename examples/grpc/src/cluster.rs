@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: CC0-1.0
-//! Membership and the assignment of shards.
+//! Membership and the assignment of buckets.
 
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
@@ -11,14 +11,14 @@ use tonic::transport::Endpoint;
 
 use crate::Result;
 
-/// The number of shards.
-pub const SHARDS: u32 = 64;
+/// The number of buckets.
+pub const BUCKETS: u32 = 64;
 
 /// Joins the cluster, as a server if there is a gRPC port.
 pub async fn start(bind: &str, seeds: &[String], grpc_port: Option<u16>) -> Result<Handle> {
     let addrs = Addresses::new().bind(bind)?.seeds(seeds)?;
     let tags = grpc_port.map(|port| ("grpc", port.to_string()));
-    // A server that is declared down loses its shards, so wait longer for a silent one.
+    // A server that is declared down loses its buckets, so wait longer for a silent one.
     let pause = Duration::from_secs(5);
     let (node, _driver) = join(addrs, |config| {
         let config = config.cluster("kv").tags(tags).pause_tolerance(pause);
@@ -29,7 +29,7 @@ pub async fn start(bind: &str, seeds: &[String], grpc_port: Option<u16>) -> Resu
     })
     .await?;
 
-    // A server that is alone creates all shards, which only a seed should do.
+    // A server that is alone creates all buckets, which only a seed should do.
     let is_alone = node.ready().await?.len() == 1;
     let statuses: Vec<_> = node.seeds().into_iter().map(|(_, status)| status).collect();
     if is_alone && !statuses.is_empty() && !statuses.contains(&SeedStatus::Local) {
@@ -78,23 +78,23 @@ pub fn endpoint(addr: SocketAddr) -> Endpoint {
         .http2_keep_alive_interval(Duration::from_secs(5))
 }
 
-/// Returns the shard of a key. The standard hasher would not do, because it may change with Rust.
-pub fn shard_of(key: &str) -> u32 {
+/// Returns the bucket of a key. The standard hasher would not do, because it may change with Rust.
+pub fn bucket_of(key: &str) -> u32 {
     let add = |hash: u32, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte));
-    key.bytes().fold(0, add) % SHARDS
+    key.bytes().fold(0, add) % BUCKETS
 }
 
-/// Returns the assignment of shards to servers.
+/// Returns the assignment of buckets to servers.
 pub fn ring(view: &View) -> Ring {
-    view.cached_ring("shards", is_serving)
+    view.cached_ring("buckets", is_serving)
 }
 
-/// Returns the server that should hold a shard.
-pub fn owner(view: &View, shard: u32) -> Option<MemberView> {
-    ring(view).owners(shard.to_be_bytes(), 1).pop().cloned()
+/// Returns the server that should serve a bucket.
+pub fn owner(view: &View, bucket: u32) -> Option<MemberView> {
+    ring(view).owners(bucket.to_be_bytes(), 1).pop().cloned()
 }
 
-/// Lists the servers that may have a copy of a shard, including drained ones.
+/// Lists the servers that may have a copy of a bucket, including drained ones.
 pub fn servers(view: &View) -> Vec<String> {
     let servers = view.iter().filter(|member| grpc_addr(member).is_some());
     servers.map(|member| member.id.to_string()).collect()

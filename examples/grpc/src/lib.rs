@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A sharded key-value service. foca finds the servers and assigns the shards, and gRPC carries
-//! the data.
+//! A key-value service. foca finds the servers and assigns buckets of keys to them, and gRPC
+//! carries the data.
 
 pub mod client;
 pub mod cluster;

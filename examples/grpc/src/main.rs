@@ -46,7 +46,7 @@ async fn run_server(bind: &str, seeds: &[String]) -> Result<()> {
         }
         node.set_tag("drain", "true")?;
         sleep(DRAIN_TIMEOUT).await;
-        Err("shards were not handed over in time".into())
+        Err("buckets were not handed over in time".into())
     };
     let outcome = tokio::select! {
         outcome = server.rebalance() => outcome,
@@ -69,7 +69,7 @@ async fn run_client(bind: &str, seeds: &[String]) -> Result<()> {
         };
         let mut parts = line.trim_end_matches('\r').splitn(2, '=');
         match client::execute(&node, &channel, parts.next().unwrap_or(""), parts.next()).await {
-            Ok(reply) => println!("{}: {:?}", reply.holder, reply.value),
+            Ok(reply) => println!("{}: {:?}", reply.primary, reply.value),
             Err(status) => eprintln!("error: {}", status.message()),
         }
     }

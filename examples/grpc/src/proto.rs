@@ -29,42 +29,42 @@ pub struct Command {
     pub servers: Vec<String>,
 }
 
-/// The key's value after a command, and the identity of the shard's holder.
+/// The key's value after a command, and the identity of the bucket's primary.
 #[derive(Clone, Message)]
 pub struct Reply {
     #[prost(string, optional, tag = "1")]
     pub value: Option<String>,
     #[prost(string, tag = "2")]
-    pub holder: String,
+    pub primary: String,
 }
 
-/// A copy of a shard. Its version is the number of writes so far.
+/// A copy of a bucket. Its version is the number of writes so far.
 #[derive(Clone, Message)]
-pub struct Shard {
+pub struct Bucket {
     #[prost(uint64, tag = "1")]
     pub version: u64,
     #[prost(btree_map = "string, string", tag = "2")]
     pub entries: BTreeMap<String, String>,
 }
 
-/// Asks a server to stop serving a shard and to return its copy.
+/// Asks a server to stop serving a bucket and to return its copy.
 #[derive(Clone, Message)]
 pub struct FetchRequest {
     #[prost(uint32, tag = "1")]
-    pub shard: u32,
+    pub bucket: u32,
     /// The servers in the sender's view.
     #[prost(string, repeated, tag = "2")]
     pub servers: Vec<String>,
-    /// The identity of the sender, which takes itself for the shard's owner.
+    /// The identity of the sender, which takes itself for the bucket's owner.
     #[prost(string, tag = "3")]
     pub owner: String,
 }
 
-/// Asks a shard's owner whether the sender may delete its copy.
+/// Asks a bucket's owner whether the sender may delete its copy.
 #[derive(Clone, Message)]
 pub struct ReleaseRequest {
     #[prost(uint32, tag = "1")]
-    pub shard: u32,
+    pub bucket: u32,
     #[prost(uint64, tag = "2")]
     pub version: u64,
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_grpc_example::client::{discover, execute};
-use foca_grpc_example::cluster::{SHARDS, grpc_addr, is_serving, owner, shard_of, start};
+use foca_grpc_example::cluster::{BUCKETS, bucket_of, grpc_addr, is_serving, owner, start};
 use foca_grpc_example::proto::kv_server::KvServer;
 use foca_grpc_example::proto::{Command as KvCommand, Reply, kv_client::KvClient};
 use foca_grpc_example::server;
@@ -112,20 +112,20 @@ impl Cluster {
         view.expect("in time").expect("a running node")
     }
 
-    /// Waits until each shard is held by its owner, and returns the holders.
+    /// Waits until each bucket is served by its owner, and returns the primaries.
     async fn settle(&self) -> Vec<String> {
         let view = self.wait_for_servers().await;
         let start = Instant::now();
-        let mut holders = Vec::new();
-        for shard in 0..SHARDS {
-            let owner = owner(&view, shard).expect("an owner").id.to_string();
-            while self.get(&key_in(shard)).await.holder != owner {
-                assert!(start.elapsed() < TIMEOUT, "shard {shard} did not move");
+        let mut primaries = Vec::new();
+        for bucket in 0..BUCKETS {
+            let owner = owner(&view, bucket).expect("an owner").id.to_string();
+            while self.get(&key_in(bucket)).await.primary != owner {
+                assert!(start.elapsed() < TIMEOUT, "bucket {bucket} did not move");
                 sleep(Duration::from_millis(20)).await;
             }
-            holders.push(owner);
+            primaries.push(owner);
         }
-        holders
+        primaries
     }
 
     async fn get(&self, key: &str) -> Reply {
@@ -134,12 +134,12 @@ impl Cluster {
             .expect("a read")
     }
 
-    /// Writes four keys per shard.
+    /// Writes four keys per bucket.
     async fn fill(&self, bytes: usize) -> Writes {
         let mut writes = Writes::new();
-        for shard in 0..SHARDS {
-            for key in keys_in("filled", shard).take(4) {
-                let value = key.clone() + &"x".repeat(bytes / (4 * SHARDS as usize));
+        for bucket in 0..BUCKETS {
+            for key in keys_in("filled", bucket).take(4) {
+                let value = key.clone() + &"x".repeat(bytes / (4 * BUCKETS as usize));
                 let reply = execute(&self.node, &self.channel, &key, Some(&value)).await;
                 reply.expect("a write");
                 writes.insert(key, value);
@@ -160,13 +160,13 @@ impl Cluster {
     }
 }
 
-fn keys_in(prefix: &str, shard: u32) -> impl Iterator<Item = String> {
+fn keys_in(prefix: &str, bucket: u32) -> impl Iterator<Item = String> {
     let keys = (0..).map(move |number| format!("{prefix}-{number}"));
-    keys.filter(move |key| shard_of(key) == shard)
+    keys.filter(move |key| bucket_of(key) == bucket)
 }
 
-fn key_in(shard: u32) -> String {
-    keys_in("probe", shard).next().expect("a key")
+fn key_in(bucket: u32) -> String {
+    keys_in("probe", bucket).next().expect("a key")
 }
 
 /// Steady requests, none of which may miss its deadline.
@@ -229,22 +229,22 @@ async fn join_and_rolling_restart_lose_no_write_and_miss_no_deadline() {
 }
 
 #[tokio::test]
-async fn crash_moves_only_the_shards_of_that_server_and_empties_them() {
+async fn crash_moves_only_the_buckets_of_that_server_and_empties_them() {
     let mut cluster = Cluster::start(5).await;
     let before = cluster.settle().await;
     let writes = cluster.fill(0).await;
     let load = Load::start(&cluster, "load");
 
     let victim = cluster.servers.iter().position(|s| s.id == before[0]);
-    let mut victim = cluster.servers.remove(victim.expect("a holder"));
+    let mut victim = cluster.servers.remove(victim.expect("a primary"));
     victim.process.kill().await.expect("SIGKILL");
     let killed = Instant::now();
     // A request is retried until it succeeds, so the slowest one marks the last error.
     let mut requests = JoinSet::new();
-    for shard in 0..SHARDS {
+    for bucket in 0..BUCKETS {
         let (node, channel) = (cluster.node.clone(), cluster.channel.clone());
         requests.spawn(async move {
-            let reply = execute(&node, &channel, &key_in(shard), None).await;
+            let reply = execute(&node, &channel, &key_in(bucket), None).await;
             reply.expect("a read within its deadline");
             killed.elapsed()
         });
@@ -260,7 +260,7 @@ async fn crash_moves_only_the_shards_of_that_server_and_empties_them() {
     for (old, new) in before.iter().zip(&after) {
         assert_eq!(old != new, *old == victim.id);
     }
-    let has_moved = |key: &String| before[shard_of(key) as usize] == victim.id;
+    let has_moved = |key: &String| before[bucket_of(key) as usize] == victim.id;
     for (key, value) in &writes {
         let expected = (!has_moved(key)).then_some(value);
         assert_eq!(cluster.get(key).await.value.as_ref(), expected, "{key}");
@@ -409,12 +409,12 @@ async fn start_slow_server(seed: Option<&Handle>) -> Handle {
     node
 }
 
-/// Waits until `holder` serves a key, and returns its value.
-async fn read_from(holder: &Handle, channel: &Channel, key: &str) -> Option<String> {
+/// Waits until `primary` serves a key, and returns its value.
+async fn read_from(primary: &Handle, channel: &Channel, key: &str) -> Option<String> {
     let read = async {
         loop {
-            if let Ok(reply) = execute(holder, channel, key, None).await
-                && reply.holder == holder.identity().to_string()
+            if let Ok(reply) = execute(primary, channel, key, None).await
+                && reply.primary == primary.identity().to_string()
             {
                 return reply.value;
             }
@@ -425,7 +425,7 @@ async fn read_from(holder: &Handle, channel: &Channel, key: &str) -> Option<Stri
 }
 
 #[tokio::test]
-async fn shard_that_takes_twelve_seconds_still_moves() {
+async fn bucket_that_takes_twelve_seconds_still_moves() {
     let first = start_slow_server(None).await;
     let channel = discover(&first);
     let keys: Vec<_> = keys_in("large", 0).take(13).collect();
@@ -441,16 +441,16 @@ async fn shard_that_takes_twelve_seconds_still_moves() {
 }
 
 #[tokio::test]
-async fn shards_follow_weights_and_the_end_of_retention() {
+async fn buckets_follow_weights_and_the_end_of_retention() {
     let first = start_slow_server(None).await;
     let second = start_slow_server(Some(&first)).await;
     let channel = discover(&first);
-    let has_shard = |node: &Handle, view: &View, shard| {
-        owner(view, shard).is_some_and(|owner| owner.id == node.identity())
+    let has_bucket = |node: &Handle, view: &View, bucket| {
+        owner(view, bucket).is_some_and(|owner| owner.id == node.identity())
     };
     let view = second.view();
-    let shard = (0..SHARDS).find(|shard| has_shard(&first, &view, *shard));
-    let key = key_in(shard.expect("a shard"));
+    let bucket = (0..BUCKETS).find(|bucket| has_bucket(&first, &view, *bucket));
+    let key = key_in(bucket.expect("a bucket"));
     read_from(&first, &channel, &key).await;
     let reply = execute(&first, &channel, &key, Some("x")).await;
     reply.expect("a write");
@@ -459,10 +459,10 @@ async fn shards_follow_weights_and_the_end_of_retention() {
     let value = read_from(&second, &channel, &key).await;
     assert_eq!(value.as_deref(), Some("x"));
 
-    // Without a drain, its shards have no owner until it is forgotten.
+    // Without a drain, its buckets have no owner until it is forgotten.
     let left = Instant::now();
     second.leave_gracefully(TIMEOUT).await.expect("a leave");
-    // The shard starts empty, or from the older copy if that has not been released yet.
+    // The bucket starts empty, or from the older copy if that has not been released yet.
     read_from(&first, &channel, &key).await;
     assert!(left.elapsed() >= RETENTION);
 }

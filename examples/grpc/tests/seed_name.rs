@@ -79,7 +79,7 @@ async fn first_server_waits_for_a_second_and_survives_a_closed_log_pipe() {
     let mut second = start("127.0.0.2:7946", Stdio::piped());
     assert!(first_line(second.stdout.take()).await.contains("serving"));
 
-    // A shard has a holder only once both servers have responded.
+    // A bucket has a primary only once both servers have responded.
     let node = cluster::start("127.0.0.1:0", &["kv.test".into()], None).await;
     let node = node.expect("a member");
     let reply = client::execute(&node, &client::discover(&node), "key", None).await;
