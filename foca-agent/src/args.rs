@@ -1,9 +1,11 @@
 //! Command-line arguments.
 
 use std::ffi::OsString;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::{Parser, Subcommand};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Args as _, Command, Parser, Subcommand};
 use foca_agent_client::key_options::{KeysOptions, SecretOptions};
 #[cfg(unix)]
 use foca_agent_client::options::ClientAction;
@@ -27,6 +29,7 @@ Examples:
     foca-agent secret secret.txt
     foca-agent run 0.0.0.0 -a seed.example.org --secret-file secret.txt
 
+You can omit 'run' if the first argument is an IP:PORT.
 See 'foca-agent run --help' for all options of the agent.";
 
 /// Gossip-based cluster membership and failure detection.
@@ -39,13 +42,35 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     /// Parses a command line, merged with the config file that `--config` names.
-    pub(crate) fn parse_with_config(line: Vec<OsString>) -> clap::error::Result<Self> {
-        if line.get(1).is_none_or(|word| word != RUN) {
-            return Self::try_parse_from(line);
+    pub(crate) fn parse_with_config(mut line: Vec<OsString>) -> clap::error::Result<Self> {
+        let first = line.get(1).and_then(|word| word.to_str()).unwrap_or("");
+        // Only an IP:PORT implies `run`, because no mistyped subcommand looks like one.
+        if first.parse::<SocketAddr>().is_ok() {
+            line.insert(1, RUN.into());
+        } else if first != RUN {
+            return Self::try_parse_from(&line).map_err(|error| suggest_run(error, first));
         }
         let action = Action::Daemon(RunAction::Run(AgentOptions::parse(line)?));
         Ok(Self { action })
     }
+}
+
+/// Adds a tip to `error` if the first argument is an option of `run`.
+fn suggest_run(mut error: clap::Error, first: &str) -> clap::Error {
+    let is_unknown = |error: &clap::Error| error.kind() == ErrorKind::UnknownArgument;
+    if !first.starts_with('-') || !is_unknown(&error) {
+        return error;
+    }
+
+    let run = AgentOptions::augment_args(Command::new(RUN));
+    let parsed = run.try_get_matches_from([RUN, first]);
+    if !parsed.as_ref().is_err_and(is_unknown) {
+        let tip = format!("to start an agent, use 'foca-agent run {first} ...'");
+        let tips = ContextValue::StyledStrs(vec![tip.into()]);
+        error.insert(ContextKind::Suggested, tips);
+        error.remove(ContextKind::SuggestedArg);
+    }
+    error
 }
 
 // Each subcommand's arguments are defined only when it is used, because those of the others would
@@ -108,7 +133,7 @@ pub(crate) enum Action {
 
 #[cfg(test)]
 mod tests {
-    use clap::{Command, CommandFactory as _};
+    use clap::CommandFactory as _;
 
     use super::*;
 

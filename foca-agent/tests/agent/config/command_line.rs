@@ -35,6 +35,39 @@ fn help_shows_examples_and_exit_codes() {
 }
 
 #[test]
+fn address_as_the_first_argument_means_run() {
+    let file = directory("implied-run").join("agent.toml");
+    std::fs::write(&file, "cluster = 'from-file'").expect("a file");
+    let config = format!("--config={}", file.display());
+    let line = ["127.0.0.1:8001", "-a", "127.0.0.1:8000", "--check", &config];
+    let settings = cli(&line, 0);
+    assert!(settings.contains("from-file"), "{settings}");
+    assert_eq!(settings, cli(&[&["run"], &line[..]].concat(), 0));
+    assert!(cli(&["[::1]:8000", "--help"], 0).contains("--announce"));
+}
+
+#[test]
+fn other_first_arguments_start_no_agent() {
+    for word in ["rnu", "member", "auto", "localhost:8000", "127.0.0.1", "80"] {
+        let error = cli(&[word, "--check"], 2);
+        assert!(error.contains("unrecognized subcommand"), "{error}");
+    }
+}
+
+#[test]
+fn option_of_run_without_the_subcommand_names_it() {
+    for option in ["-a", "-fmembers", "--join", "--config=a.toml", "--check"] {
+        let error = cli(&[option, "127.0.0.1:0"], 2);
+        let tip = format!("'foca-agent run {option} ...'");
+        assert!(error.contains(&tip), "{error}");
+    }
+    for line in [&["--json"][..], &["--verison"], &["members", "-a", "-i"]] {
+        let error = cli(line, 2);
+        assert!(!error.contains("foca-agent run"), "{error}");
+    }
+}
+
+#[test]
 fn terms_of_the_manual_fail_with_the_name_of_their_option() {
     let file = directory("manual-terms").join("agent.toml");
     let path = file.to_str().expect("UTF-8");
