@@ -62,8 +62,19 @@ fn request_bodies(options: &ForgetOptions, agent: &Agent) -> Result<Vec<Value>, 
     }
 
     // A list from a file has line breaks. A comma is no separator, because names can have one.
+    let list = options.selectors.join("\n");
+    let lines: Vec<_> = list.split(['\r', '\n']).collect();
+    let members = if lines.iter().any(|line| trim(line) != *line) {
+        agent.all_members()?
+    } else {
+        Vec::new()
+    };
+
     let mut bodies = Vec::new();
-    for line in options.selectors.join("\n").split(['\r', '\n']) {
+    for line in lines {
+        // Unlike an agent, an application can have a name with spaces around it.
+        let is_name = members.iter().any(|member| member.name == line);
+        let line = if is_name { line } else { trim(line) };
         let body = json!({"member": line});
         if !line.is_empty() && !bodies.contains(&body) {
             bodies.push(body);
@@ -75,6 +86,11 @@ fn request_bodies(options: &ForgetOptions, agent: &Agent) -> Result<Vec<Value>, 
         ));
     }
     Ok(bodies)
+}
+
+/// Removes the spaces and the byte order mark that editors leave around a line.
+fn trim(line: &str) -> &str {
+    line.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}')
 }
 
 /// Sends one request, and returns the members that the agent has forgotten.

@@ -179,6 +179,35 @@ fn list_is_split_at_line_breaks_but_not_at_commas() {
 }
 
 #[test]
+fn lines_are_trimmed() {
+    let cluster = TestCluster::new("forget-padded");
+    let (_agents, socket, addrs) = after_leaves(&cluster, &["a", "b", "c"]);
+    assert_eq!(cli_args(&socket, &["forget", "\u{feff} \r\n"]).0, 11);
+
+    let [a, b, c] = [0, 1, 2].map(|index| addrs[index]);
+    let list = format!("\u{feff}a\r\n \r\n\tb\u{a0}\r\n{c} \r\nb \r\n");
+    let (code, _, notes) = cli_args(&socket, &["forget", &list]);
+    let expected = format!("forgot {a} (a)\nforgot {b} (b)\nforgot {c} (c)\n");
+    assert_eq!((code, notes), (0, expected));
+}
+
+#[test]
+fn name_that_ends_with_a_space_is_not_trimmed() {
+    let cluster = TestCluster::new("forget-space");
+    let ([ops, _peer], socket, _) = after_leaves(&cluster, &["db"]);
+    let addr = reserve(([127, 0, 0, 1], 0).into());
+    let host = Host::start("forget-space", &[("db ", addr)], &[ops.addr]);
+    assert_eq!(cli(&socket, "wait role=worker --timeout 20s").0, 0);
+    drop(host.stop);
+    drop(host.thread.join().expect("no panic"));
+    ops.wait_for_text(&format!("member down {addr}"));
+
+    let (code, _, notes) = cli_args(&socket, &["forget", "db "]);
+    assert_eq!((code, notes), (0, format!("forgot {addr} (db )\n")));
+    assert_eq!(cli(&socket, "members --all db").0, 0);
+}
+
+#[test]
 fn log_has_one_line_for_each_forgotten_member() {
     let cluster = TestCluster::new("forget-log");
     let ([ops, _peer], socket, addrs) = after_leaves(&cluster, &["db", "web"]);
