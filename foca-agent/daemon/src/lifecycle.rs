@@ -164,7 +164,7 @@ async fn leave(
     let peers = handle.members().len();
     match handle.diagnostics().leave_recipients {
         _ if peers == 0 => info!("no peers to notify"),
-        0 => warn!("no leave notice was sent: sending failed for all {peers} members"),
+        0 => warn!("no leave notice was sent: sending failed for every member"),
         notified => info!("sent a leave notice to {notified} of {peers} members, who gossip it"),
     }
     Ok(())

@@ -142,8 +142,9 @@ fn check_count(handle: &Handle, seeds: &[String]) -> Result<(), Problem> {
     if added == 0 || known.len() + added <= SEEDS_MAX {
         return Ok(());
     }
+    let noun = if added == 1 { "seed" } else { "seeds" };
     let message = format!(
-        "cannot add {added} seeds: the agent accepts at most {SEEDS_MAX}, and has {}; a restart \
+        "cannot add {added} {noun}: the agent accepts at most {SEEDS_MAX}, and has {}; a restart \
          removes added seeds",
         known.len()
     );

@@ -122,8 +122,9 @@ impl StagingDir {
             .len()
             .saturating_sub(PATH_BYTES_MAX);
         if excess > 0 {
+            let unit = if excess == 1 { "byte" } else { "bytes" };
             return Err(io::Error::other(format!(
-                "the path of its directory is {excess} bytes too long for a Unix socket; \
+                "the path of its directory is {excess} {unit} too long for a Unix socket; \
                  choose a shorter one"
             )));
         }

@@ -92,7 +92,8 @@ impl Dispatcher {
                 }
             }
             if let lost @ 1.. = self.events.missed() - missed {
-                warn!("handlers missed {lost} events, because over {EVENTS_MAX} arrived at once");
+                let noun = if lost == 1 { "event" } else { "events" };
+                warn!("handlers missed {lost} {noun}, because over {EVENTS_MAX} arrived at once");
             }
         }
     }
@@ -140,7 +141,11 @@ mod tests {
 
     #[tokio::test]
     async fn missed_events_are_logged() {
-        for (extra, expected) in [(0, None), (3, Some("handlers missed 3 events"))] {
+        for (extra, expected) in [
+            (0, None),
+            (1, Some("handlers missed 1 event,")),
+            (3, Some("handlers missed 3 events")),
+        ] {
             let log = Log::begin();
             let handle = alone();
             let (keys, tuning) = Default::default();
