@@ -136,7 +136,12 @@ fn log_reads_the_history_despite_a_blocked_pager() {
     response.expect("the client reads while its stdout is blocked");
     drop(client);
     let shown = pager.0.stdout.take().expect("piped");
-    assert_eq!(Lines::new(shown).into_text().lines().count(), 30_000);
+    let shown = Lines::new(shown);
+    for count in (1_000..=30_000).step_by(1_000) {
+        let what = format!("{count} lines");
+        wait_until(TIMEOUT, &what, || (shown.count() >= count).then_some(()));
+    }
+    assert_eq!(shown.into_text().lines().count(), 30_000);
 }
 
 #[cfg(target_os = "linux")]

@@ -30,6 +30,18 @@ fn numbers(lines: &[impl AsRef<str>]) -> Vec<usize> {
     lines.iter().filter_map(|it| number(it.as_ref())).collect()
 }
 
+/// Waits until `read` returns `count` numbers. The timeout applies to each of them.
+fn wait_for_numbers(process: &Process, count: usize, read: impl Fn() -> Vec<usize>) -> Vec<usize> {
+    let mut seen = read();
+    while seen.len() < count {
+        let what = format!("event {} of {count}", seen.len() + 1);
+        seen = process.wait_until(HANG_TIMEOUT, &what, || {
+            Some(read()).filter(|now| now.len() > seen.len())
+        });
+    }
+    seen
+}
+
 #[test]
 fn busy_handler_and_log_get_all_events_of_a_pause() {
     let cluster = TestCluster::new("catch-up");
@@ -61,23 +73,18 @@ fn busy_handler_and_log_get_all_events_of_a_pause() {
     let mut child = follow.stdout(Stdio::piped()).spawn().expect("it starts");
     let stdout = child.stdout.take().expect("piped");
     let follower = Process::new(child, stdout);
-    let wait_for_log = |count: usize| {
-        follower.wait_until(HANG_TIMEOUT, &format!("{count} events"), || {
-            Some(numbers(&follower.log())).filter(|seen| seen.len() >= count)
-        })
-    };
+    let wait_for_log = |count| wait_for_numbers(&follower, count, || numbers(&follower.log()));
     wait_for_log(1 + EVENTS_MAX);
 
     let last = EVENTS_MAX + 5;
     (EVENTS_MAX + 1..=last).for_each(|number| deploy(&sender, &socket, number));
     let mut logged = wait_for_log(1 + last);
     fs::write(&gate, "").expect("a file");
-    let handled = paused.wait_until(HANG_TIMEOUT, "the handler gets all", || {
+    let handled = wait_for_numbers(&paused, 1 + last, || {
         let log = paused.log().join("\n");
         assert!(!log.contains("dropping events"), "{log}");
-        let text = fs::read_to_string(&out).ok()?;
-        let handled = numbers(&Vec::from_iter(text.lines()));
-        (handled.len() > last).then_some(handled)
+        let text = fs::read_to_string(&out).expect("the handler's file");
+        numbers(&Vec::from_iter(text.lines()))
     });
 
     assert_eq!(handled, logged);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::support::harness::{
-    Agent, HANG_TIMEOUT, TIMEOUT, command, directory, run_to_completion, temporary_directory,
+    Agent, HANG_TIMEOUT, TIMEOUT, command, directory, run_while_printing, temporary_directory,
 };
 
 /// The timeout of a query whose duration no test is about, because a busy machine can exceed the
@@ -29,7 +29,7 @@ pub(crate) fn cli_args(agent: &Path, arguments: &[&str]) -> (i32, String, String
         TIMEOUT
     };
 
-    let output = run_to_completion(timeout, client_run);
+    let output = run_while_printing(timeout, client_run);
     let code = output.status.code().expect("not killed by a signal");
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (code, text(output.stdout), text(output.stderr))
