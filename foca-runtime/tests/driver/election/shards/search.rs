@@ -233,20 +233,31 @@ impl Search {
         self.heal();
     }
 
-    /// Cuts off a host as it drains, so that it misses the claims of its successors.
+    /// Cuts off a minority as it drains, so that it misses the claims of its successors.
     fn undrain_after_a_cut(&mut self) {
-        let host = self.pick(1)[0];
-        self.note(&format!("{host} drains, and is cut off"));
-        let node = self.service.node(host);
-        node.set_tag("drain", "stop").expect("room");
-        self.service.cut_off(&[host]);
-        self.run(self.lease * 3 / 2);
-        self.run_up_to(self.lease);
-        self.heal();
+        let side = self.pick_minority();
+        self.drain(&side, "stop");
+        self.note(&format!("{side:?} are cut off"));
+        self.service.cut_off(&side);
+        self.run(self.lease + self.periods(8));
+        self.run_up_to(self.periods(6));
 
+        self.heal();
         self.run_up_to(self.claim_delay / 4);
-        self.note(&format!("{host} undrains"));
-        self.service.node(host).set_tag("drain", "").expect("room");
+        self.drain(&side, "");
+
+        // Without this wait, only about one such return in ten would overlap.
+        self.run(self.lease);
+        let has_waited = side.iter().all(|it| self.service.working(*it).is_empty());
+        self.check(has_waited, "a host that may have missed claims waits");
+    }
+
+    fn drain(&mut self, hosts: &[u16], reason: &str) {
+        self.note(&format!("{hosts:?} set `drain` to {reason:?}"));
+        for host in hosts {
+            let node = self.service.node(*host);
+            node.set_tag("drain", reason).expect("room");
+        }
     }
 
     fn crash_loop(&mut self) {
@@ -379,7 +390,7 @@ impl Search {
         for _ in 0..HOSTS[0] {
             self.add();
         }
-        self.service.cleanup.set(self.cleanup_max / 2);
+        self.service.cleanup.set(self.cleanup_max);
         self.expect_recovery();
 
         let schedules = [
