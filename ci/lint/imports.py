@@ -1,6 +1,8 @@
 #!/usr/bin/env -S python3 -B
 """Checks that a crate's files and modules have no import cycles, and that layers point down.
 
+It also keeps the runtime's membership code from using elections, jobs and shards.
+
 An import is any path to an item of the same crate, in a `use` or inline. It counts towards the
 file that defines the item, and towards each file with code of its own that re-exports it.
 Only code under a plain `#[cfg(test)]` is ignored.
@@ -19,6 +21,14 @@ CRATES += sorted(f"foca-agent/{path.parent.name}" for path in ROOT.glob("foca-ag
 # Top-level modules, highest first. Modules in one row do not import each other.
 LAYERS = {
     "foca-core": ["foca", "engine", "detector sync", "membership", "gossip wire", "config"],
+}
+# Folders that only the listed files and folders may import from outside.
+RESTRICTED = {
+    "foca-runtime": {
+        "coordination/": ("engine/coordination/", "handle/coordination/", "limits.rs"),
+        "engine/coordination/": ("engine.rs",),
+        "handle/coordination/": ("lib.rs",),
+    },
 }
 
 IGNORED = r"""//[^\n]*|/\*.*?\*/|[bc]?r(\#*)".*?"\1|"(?:\\.|[^"\\])*"|'(?:\\.[^']*|[^'\\])'"""
@@ -186,6 +196,15 @@ def upwards(edges: Edges, layers: list[str]) -> Edges:
     }
 
 
+def forbidden(edges: Edges, folder: str, users: tuple[str, ...]) -> Edges:
+    """Returns the imports from `folder` by files outside it that are not among `users`."""
+    return {
+        (source, target)
+        for source, target in edges
+        if target.startswith(folder) and not source.startswith((folder, *users))
+    }
+
+
 def self_test() -> None:
     """Checks that each form of import is seen, because a missed one would pass silently."""
     sources = {
@@ -220,6 +239,8 @@ def self_test() -> None:
     assert not cycles(edges)
     assert cycles(edges | {("d.rs", "b.rs")}, top_level) == edges
     assert upwards(edges, ["a", "b c"]) == {("b.rs", "c.rs"), ("c.rs", "a/y.rs")}
+    edges |= {("a/x.rs", "a/y.rs"), ("b.rs", "a/x.rs")}
+    assert forbidden(edges, "a/", ("b.rs",)) == {("c.rs", "a/y.rs")}
 
 
 def main() -> int:
@@ -234,6 +255,9 @@ def main() -> int:
         if crate != "foca-core":
             problems[f"cycles of top-level modules in {crate}"] = cycles(edges, top_level)
         problems[f"imports that point upwards in {crate}"] = upwards(edges, LAYERS.get(crate, []))
+        for folder, users in RESTRICTED.get(crate, {}).items():
+            problem = f"only {', '.join(users)} may use {folder} in {crate}"
+            problems[problem] = forbidden(edges, folder, users)
     for problem, edges in problems.items():
         if edges:
             print(*(f"{source} uses {target}" for source, target in sorted(edges)), sep="\n")

@@ -6,11 +6,11 @@ pub use foca_meta::{
     RESPONSE_BYTES_MAX, VALUE_BYTES_MAX,
 };
 
+pub use crate::coordination::election::claim::SHARDS_MAX;
+pub use crate::coordination::election::record::JOB_RECEIPTS_MAX;
+pub use crate::coordination::shards::timing::SHARD_RELEASE_TIMEOUT;
 pub use crate::driver::poll::{POLL_TIME_MAX, RECEIVES_PER_ROUND_MAX};
-pub use crate::election::claim::SHARDS_MAX;
-pub use crate::election::record::JOB_RECEIPTS_MAX;
 pub use crate::join::resolver::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
 pub use crate::join::schedule::SEEDS_PER_ROUND_MAX;
 pub use crate::log_throttle::LOG_INTERVAL;
-pub use crate::shards::timing::SHARD_RELEASE_TIMEOUT;
 pub use crate::view::departed::GONE_MAX;

@@ -7,7 +7,6 @@ use foca_core::{Broadcasts, Codec, IdentityError, Instant, Status};
 use super::{Engine, Phase};
 use crate::Addressable;
 use crate::node::leave::{FLUSH_PERIODS, Stage, flush_deadline};
-use crate::shards::groups::{Groups, Leave};
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     pub(crate) const fn phase(&self) -> Phase {
@@ -17,19 +16,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     pub(super) fn is_member(&self) -> bool {
         let is_active = matches!(self.node.status(), Status::Alone | Status::Joined);
         is_active && self.phase == Phase::Running && !self.node.leaving.is_flushing()
-    }
-
-    /// Starts a graceful leave once the shards allow it. The driver keeps running.
-    pub(crate) fn leave(&mut self) {
-        if !self.defer_to_shards(Leave::Only) {
-            self.leave_now();
-        }
-    }
-
-    fn defer_to_shards(&mut self, leave: Leave) -> bool {
-        let (now, is_member) = (self.node.now(), self.is_member());
-        let shards = self.shards_mut().filter(|_| is_member);
-        shards.is_some_and(|shards| shards.defer_leave(now, leave))
     }
 
     pub(super) fn leave_now(&mut self) {
@@ -72,34 +58,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         is_complete
     }
 
-    pub(crate) fn is_shutting_down(&self) -> bool {
-        let is_leaving = self.stop_by.is_some() || self.scheduler.is_leaving();
-        is_leaving || self.phase != Phase::Running
-    }
-
-    /// Starts a graceful leave once the shards and then the jobs allow it, after which the driver
-    /// stops. From then on it stops after `timeout` at the latest.
-    pub(crate) fn shut_down(&mut self, timeout: Duration) {
-        if self.is_shutting_down() || !self.defer_to_shards(Leave::AndStop(timeout)) {
-            self.shut_down_after_jobs(timeout);
-        }
-    }
-
-    pub(super) fn shut_down_after_jobs(&mut self, timeout: Duration) {
-        let may_wait = self.stop_by.is_none() && self.phase == Phase::Running;
-        if !may_wait || !self.scheduler.defer_leave(self.node.now(), timeout) {
-            self.shut_down_now(timeout);
-        }
-    }
-
-    /// Starts the graceful leave that has waited for the jobs.
-    pub(crate) fn on_jobs_finished(&mut self) {
-        if let Some(timeout) = self.scheduler.take_leave_timeout() {
-            self.shut_down_now(timeout);
-        }
-    }
-
-    fn shut_down_now(&mut self, timeout: Duration) {
+    pub(super) fn shut_down_now(&mut self, timeout: Duration) {
         let now = self.node.now();
         let by = now + timeout;
         self.start_leave(flush_deadline(now, timeout));
@@ -111,7 +70,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Rejoins the cluster as `next`. This cancels a leave, but a shutdown leaves again.
     pub(crate) fn rejoin(&mut self, next: I) -> Result<(), IdentityError> {
         let now = self.node.now();
-        if self.shards_mut().is_some_and(Groups::cancel_leave) && next == *self.node.identity() {
+        if self.cancel_deferred_leave() && next == *self.node.identity() {
             return Ok(());
         }
         if self.node.leaving.is_flushing() && next == *self.node.identity() {
@@ -141,6 +100,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         self.phase = Phase::Ended;
         self.node.finish_flush();
         self.node.release_events();
-        self.scheduler.clear();
+        self.on_end();
     }
 }

@@ -268,7 +268,8 @@ fn is_not_duplicate(metadata: &Metadata<'_>) -> bool {
         // The agent's event log has these lines, with its own format and limit.
         "foca_runtime::view::departure_log" => false,
         // Only the runtime logs the leader, and whom an election stops counting.
-        "foca_runtime::election::forget" | "foca_runtime::election::spec" => true,
+        "foca_runtime::coordination::election::forget"
+        | "foca_runtime::coordination::election::spec" => true,
         target => {
             let is_library = target.starts_with("foca_core") || target.starts_with("foca_runtime");
             !(*metadata.level() == Level::INFO && is_library)
