@@ -5,7 +5,7 @@
 //! peers and step down between reads.
 
 use std::collections::BTreeMap;
-use std::mem::replace;
+use std::mem::{replace, take};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub(crate) struct Campaign<I> {
     /// Whether a majority is needed, and the seeds may be a cluster that this node cannot join.
     is_shut_out: bool,
     /// The peer that the latest read would have named as the leader, if it did not wait.
-    pub(crate) waiting_peer: Option<MemberView<I>>,
+    waiting_peer: Option<MemberView<I>>,
     /// Whether the filter accepted each participant. Includes peers that are down, because their
     /// return must not wait for the application.
     candidacies: BTreeMap<MemberKey, (I, bool)>,
@@ -82,6 +82,13 @@ impl<I: Addressable> Campaign<I> {
             log: LogThrottle::default(),
             wait_log: LogThrottle::default(),
         }
+    }
+
+    /// Stores the parts of a read that count even during a handover. Returns whether the voters
+    /// have changed.
+    pub(crate) fn on_read(&mut self, now: Instant, tally: &mut Tally<I>) -> bool {
+        self.waiting_peer = tally.waiting_peer.take();
+        self.voters.on_read(now, take(&mut tally.voters))
     }
 
     /// Stores the results of the filter. They advance this node's turn only if they are current.
@@ -162,8 +169,8 @@ impl<I: Addressable> Campaign<I> {
         self.voters.remove(addr);
     }
 
-    /// Describes whom this node waits for, if it or the first in line lacks a majority, or it may be
-    /// shut out.
+    /// Describes whom this node waits for, if it or the first in line lacks a majority, or it may
+    /// be shut out.
     pub(crate) fn describe_wait(
         &self,
         context: &Context<'_, I>,

@@ -40,8 +40,8 @@ pub(crate) struct Record {
     /// Whether the member no longer holds an `Election`. It keeps the record, because successors
     /// must exceed its token.
     pub(crate) is_withdrawn: bool,
-    /// Whether the member lacks a majority wherever it is a candidate. A peer that has started since
-    /// the failures cannot count them, and would name it as the leader.
+    /// Whether the member lacks a majority wherever it is a candidate. A peer that has started
+    /// since the failures cannot count them, and would name it as the leader.
     pub(crate) is_waiting: bool,
     /// Peers that must go to the back of the line of succession because they returned after being
     /// declared down, each with the rank that it must give up.

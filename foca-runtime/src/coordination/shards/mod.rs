@@ -1,7 +1,8 @@
 //! The decisions behind [`Election::shards`](crate::Election::shards), without a clock or a task.
 //!
 //! No member coordinates. Each computes the same [`division`] of the shards, and publishes what it
-//! wants and holds as a [claim](crate::coordination::election::claim). A shard then takes these steps ([`slot`]):
+//! wants and holds as a [claim](crate::coordination::election::claim). A shard then takes these
+//! steps ([`slot`]):
 //!
 //! ```text
 //! the division gives it to us ──▶ wanted ──▶ offered ──▶ held ──▶ revoked ──▶ its guard is dropped

@@ -161,8 +161,8 @@ impl Report {
     pub(super) fn on_other_count(&mut self, now: Instant, count: u32, ruling: u32) {
         if self.count_log.admit(now) {
             info!(
-                "this member takes no shard of {} while its count is {count}, and that of most \
-                 candidates is {ruling}",
+                "this member takes no shard of {} while its count is {count}, and the candidates \
+                 have voted for {ruling}",
                 self.name
             );
         }

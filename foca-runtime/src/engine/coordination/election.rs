@@ -80,9 +80,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         // records it, or one stall would count as two.
         let now = self.node.now();
         let overdue = now.duration_since(self.node.poll_timeout().unwrap_or(now));
-        if overdue + suspended.saturating_sub(self.suspended) >= stall_threshold(self.node.config())
-        {
-            self.suspended = suspended;
+        let known = self.suspended.max(self.coordination.suspended_at_read);
+        if overdue + suspended.saturating_sub(known) >= stall_threshold(self.node.config()) {
+            self.coordination.suspended_at_read = suspended;
             self.restart_handover_delay();
         }
 

@@ -110,7 +110,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
     /// Handles a system suspend that has just ended, and that the clock has skipped.
     pub(crate) fn on_suspension(&mut self, length: Duration) {
         let now = self.node.now();
-        self.node.handle_suspension(length);
         if let Some(shards) = self.shards_mut().filter(|_| !length.is_zero()) {
             shards.on_suspension(now, length);
         }

@@ -1,5 +1,7 @@
 //! The state that the engine keeps for coordination.
 
+use std::time::Duration;
+
 use foca_core::Instant;
 
 use crate::Addressable;
@@ -10,12 +12,14 @@ use crate::coordination::jobs::scheduler::Scheduler;
 use crate::coordination::shards::groups::Groups;
 use crate::log_throttle::LogThrottle;
 
-/// The state that exists from the start, because an election that the node joins later needs to know
-/// how long it has been ready, and whether it has stalled.
+/// The state that exists from the start, because an election that the node joins later needs to
+/// know how long it has been ready, and whether it has stalled.
 pub(crate) struct Coordination<I> {
     pub(crate) scheduler: Scheduler<I>,
     pub(super) stability: Stability,
     pub(super) stalls: Stalls,
+    /// The machine's total suspended time when a read of an election last noticed a stall.
+    pub(super) suspended_at_read: Duration,
     pub(super) step_down_log: LogThrottle,
     pub(super) record_log: LogThrottle,
     /// Number of election records that were published without their receipts, for lack of room.
@@ -28,6 +32,7 @@ impl<I> Coordination<I> {
             scheduler: Scheduler::new(),
             stability: Stability::new(now),
             stalls: Stalls::default(),
+            suspended_at_read: Duration::ZERO,
             step_down_log: LogThrottle::default(),
             record_log: LogThrottle::default(),
             receipts_omitted: 0,

@@ -135,8 +135,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shards<I, C, B> {
     /// Returns the shard of a key. It depends only on the key's bytes and the count, and is the
     /// same in all releases and in Python.
     ///
-    /// Pass keys as text in both languages. A `Uuid` is hashed as 16 bytes, so it gets another shard
-    /// than its `to_string()`, which matches Python's `str(uuid)`.
+    /// Pass keys as text in both languages. A `Uuid` is hashed as 16 bytes, so it gets another
+    /// shard than its `to_string()`, which matches Python's `str(uuid)`.
     #[must_use]
     pub fn of(&self, key: impl AsRef<[u8]>) -> u32 {
         shard_of(key.as_ref(), self.count)

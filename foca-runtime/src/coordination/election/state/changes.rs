@@ -72,7 +72,7 @@ impl<I: Addressable> ElectionState<I> {
         }
     }
 
-    /// Stores whether a known peer waits. As a change of its entry, that could delay a handover.
+    /// Stores whether a known peer waits. This bypasses `on_active`, which could delay a handover.
     fn update_wait(&mut self, id: &I, record: &Record) {
         let addr = MemberKey::new(id);
         let known = self.records.peers.get(&addr).filter(|peer| peer.id == *id);

@@ -323,10 +323,7 @@ impl<I: Addressable> ElectionState<I> {
         mut tally: Tally<I>,
     ) -> Option<u64> {
         let campaign = self.campaigns.get_or_start(spec);
-        self.is_dirty |= campaign
-            .voters
-            .on_read(context.now, take(&mut tally.voters));
-        campaign.waiting_peer = tally.waiting_peer.take();
+        self.is_dirty |= campaign.on_read(context.now, &mut tally);
         if !tally.is_settled {
             return None;
         }

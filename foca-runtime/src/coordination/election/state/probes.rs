@@ -20,7 +20,7 @@ impl<I: Addressable> ElectionState<I> {
             .on_probe(now, turn, probes.has_failed, probes.is_indirect);
         self.reachability.probe_period = config.probe_period;
 
-        // Peers take over no key during a tolerated pause. The pings allow for a part of it already.
+        // Peers take over no key during a tolerated pause. The pings already allow for a part.
         let grace = config.pause_tolerance.saturating_sub(QUORUM_PAUSE_MAX);
         let since = self.cut_off_since.unwrap_or(now);
         self.cut_off_since = probes.seems_cut_off.then_some(since);

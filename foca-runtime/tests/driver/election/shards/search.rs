@@ -217,7 +217,7 @@ impl Search {
         }
     }
 
-    /// Rejects a host for less than its lease, and then cuts off another, which takes it for failed.
+    /// Rejects a host for less than its lease, then cuts off another, which takes it for failed.
     fn two_outages(&mut self) {
         let mut hosts = self.service.hosts();
         let [first, second] = [(); 2].map(|()| hosts.remove(self.random.below(hosts.len())));
