@@ -1,7 +1,6 @@
 //! Command-line arguments.
 
 use std::ffi::OsString;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -42,12 +41,9 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     /// Parses a command line, merged with the config file that `--config` names.
-    pub(crate) fn parse_with_config(mut line: Vec<OsString>) -> clap::error::Result<Self> {
+    pub(crate) fn parse_with_config(line: Vec<OsString>) -> clap::error::Result<Self> {
         let first = line.get(1).and_then(|word| word.to_str()).unwrap_or("");
-        // Only an IP:PORT implies `run`, because no mistyped subcommand looks like one.
-        if first.parse::<SocketAddr>().is_ok() {
-            line.insert(1, RUN.into());
-        } else if first != RUN {
+        if first != RUN {
             return Self::try_parse_from(&line).map_err(|error| suggest_run(error, first));
         }
         let action = Action::Daemon(RunAction::Run(AgentOptions::parse(line)?));

@@ -19,6 +19,7 @@ use crate::context::Context;
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::keyring::rotation::Rotation;
 use crate::options::config_file::clap_error_line;
+use crate::options::parse::command_line;
 use crate::options::run_args::AgentOptions;
 use crate::persist::files::check_distinct_paths;
 use crate::systemd::Notifier;
@@ -209,7 +210,7 @@ impl ReloadLog {
 
 /// Parses the command line and the config file again. May block.
 fn read_options() -> Result<Box<AgentOptions>, String> {
-    let options = AgentOptions::parse(std::env::args_os().collect());
+    let options = AgentOptions::parse(command_line());
     let options = options.map_err(|error| clap_error_line(&error))?;
     validate(&options).map_err(|failure| options.locate(failure).to_string())?;
     Ok(options)

@@ -1,6 +1,7 @@
 //! The command line of `run`, merged with the config file.
 
 use std::ffi::OsString;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::builder::Resettable;
@@ -102,6 +103,17 @@ struct Line {
 pub enum RunAction {
     /// Run the agent.
     Run(Box<AgentOptions>),
+}
+
+/// Returns the arguments of this process, with `run` if they imply it.
+pub fn command_line() -> Vec<OsString> {
+    let mut line = Vec::from_iter(std::env::args_os());
+    let first = line.get(1).and_then(|word| word.to_str());
+    // Only an IP:PORT implies `run`, because no mistyped subcommand looks like one.
+    if first.is_some_and(|word| word.parse::<SocketAddr>().is_ok()) {
+        line.insert(1, RUN.into());
+    }
+    line
 }
 
 impl AgentOptions {

@@ -287,3 +287,18 @@ fn log_directives_for_some_targets_keep_the_default_level_of_others() {
     let agent = Agent::spawn(run, directory("log-targets").join("members"));
     agent.wait_for_line("INFO tags zone=$ZONE");
 }
+
+#[test]
+fn config_file_is_reloaded_if_run_is_implied() {
+    let directory = directory("config-implied-run");
+    let config = directory.join("agent.toml");
+    fs::write(&config, "tag.zone = 'a'").expect("a file");
+    let mut run = command(&["127.0.0.1:0", "--config"]);
+    run.arg(&config).env("RUST_LOG", "info");
+    let agent = Agent::spawn(run, directory.join("members"));
+    agent.wait_for_line("tags zone=a");
+
+    fs::write(&config, "tag.zone = 'b'").expect("a file");
+    agent.signal("HUP");
+    agent.wait_for_line("SIGHUP: tags zone=b");
+}
