@@ -201,7 +201,9 @@ impl<I: Addressable> Campaign<I> {
         context: &Context<'_, I>,
         reachability: &ReachabilityCheck<I>,
     ) {
-        if (self.is_shut_out || self.voters.are_too_few() || self.waiting_peer.is_some())
+        // The driver reads only a majority by itself, so with a number that peer may be outdated.
+        let names_waiting_peer = self.quorum == Quorum::Majority && self.waiting_peer.is_some();
+        if (self.is_shut_out || self.voters.are_too_few() || names_waiting_peer)
             && self.wait_log.admit(context.now)
             && let Some(wait) = self.describe_wait(context, reachability)
         {

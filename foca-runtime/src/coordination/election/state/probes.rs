@@ -20,7 +20,8 @@ impl<I: Addressable> ElectionState<I> {
             .on_probe(now, turn, probes.has_failed, probes.is_indirect);
         self.reachability.probe_period = config.probe_period;
 
-        // Peers take over no key during a tolerated pause. The pings already allow for a part.
+        // Peers take no key from a silent member during a tolerated pause, and the pings already
+        // allow for a part of that time.
         let grace = config.pause_tolerance.saturating_sub(QUORUM_PAUSE_MAX);
         let since = self.cut_off_since.unwrap_or(now);
         self.cut_off_since = probes.seems_cut_off.then_some(since);
