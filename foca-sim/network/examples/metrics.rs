@@ -155,7 +155,7 @@ fn forget(network: &mut Network<DriverMachine>, departed: SocketAddr) {
 fn main() -> Result<(), Box<dyn Error>> {
     let schedule: Schedule = serde_json::from_reader(io::stdin().lock())?;
     let mut out = io::stdout().lock();
-    let mut network = Network::new(schedule.random_seed).with_link(Link {
+    let mut network = Network::<DriverMachine>::new(schedule.random_seed).with_link(Link {
         loss_per_million: schedule.loss_percent * 10_000,
         ..Link::default()
     });
