@@ -192,8 +192,8 @@ where
     }
 
     /// Describes for operators whom this node waits for, and what would end the wait. Returns `None`
-    /// unless the election needs a [`majority`](ElectionBuilder::majority), and this node or the
-    /// first candidate in line lacks one, or this node has yet to meet its seeds.
+    /// unless this node or the first candidate in line lacks a
+    /// [`majority`](ElectionBuilder::majority), or this node needs one and has not met its seeds.
     #[must_use]
     pub fn waiting_for(&self) -> Option<String> {
         self.refresh();
