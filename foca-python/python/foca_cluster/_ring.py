@@ -40,11 +40,14 @@ class Ring:
 
 
 def _encoded(key: str | bytes) -> bytes:
-    if not isinstance(key, str | bytes | bytearray):
-        # Rust accepts a UUID's 16 bytes as a key, and those hash differently from its text.
-        msg = (
-            f"key must be text or bytes, not {type(key).__name__}: pass it as text, and in Rust "
-            "too, such as `str(uuid)` and `uuid.to_string()`"
-        )
-        raise TypeError(msg)
-    return key.encode() if isinstance(key, str) else key
+    if isinstance(key, str):
+        return key.encode()
+    if isinstance(key, (bytes, bytearray)):
+        return key
+
+    # Rust accepts a UUID's 16 bytes as a key, and those hash differently from its text.
+    msg = (
+        f"key must be text or bytes, not {type(key).__name__}: pass it as text, and in Rust too, "
+        "such as `str(uuid)` and `uuid.to_string()`"
+    )
+    raise TypeError(msg)
