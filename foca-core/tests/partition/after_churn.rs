@@ -81,7 +81,7 @@ fn graceful_leaves_do_not_delay_healing() {
 
 /// Rule: TASK-6
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn partition_heals_after_hours_of_later_crashes() {
     let hours = |network: &mut Cluster<SocketAddr>| {
         for n in 10..110 {

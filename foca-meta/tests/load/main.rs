@@ -189,7 +189,7 @@ fn operators_queries_overtake_those_of_an_overloaded_caller() {
 
 /// Rule: EVENT-6
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn senders_share_the_rate_of_events_and_none_is_lost() {
     let mut world = World::new(Plan::new(&[Load::None; 18], 16));
     let mut periods = Vec::new();
@@ -218,7 +218,7 @@ fn senders_share_the_rate_of_events_and_none_is_lost() {
 
 /// Rule: ASK-4
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn long_timeouts_do_not_lower_the_rate_or_exceed_the_cache() {
     let large = Plan {
         timeout: seconds(600),
@@ -234,7 +234,7 @@ fn long_timeouts_do_not_lower_the_rate_or_exceed_the_cache() {
 
 /// Rule: ASK-4
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn callers_share_a_full_cache() {
     for callers in [&[Tasks(32)][..], &[Tasks(32); 4]] {
         let plan = Plan::new(callers, 1_000).without_rate_limit();
@@ -254,7 +254,7 @@ fn callers_share_a_full_cache() {
 
 /// Rule: ASK-4
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn callers_share_the_open_queries() {
     let plan = Plan {
         handler: Concurrent(millis(900)),
@@ -319,7 +319,7 @@ fn inject_fault(world: &mut World, random: &mut Random) -> bool {
 /// `FOCA_SEEDS=100` runs more worlds.
 /// Rule: ASK-3
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn overload_is_contained_during_random_faults() {
     for seed in seeds() {
         let mut random = Random::new(salted(seed.into()));

@@ -279,7 +279,7 @@ fn light_streams_do_not_starve_in_a_few_random_overloads() {
 
 /// Rule: ASK-10
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn light_streams_rarely_starve() {
     assert_eq!(assert_rarely_starved(100, Variant::Plain, 2).halved, 0);
 }
@@ -287,7 +287,7 @@ fn light_streams_rarely_starve() {
 /// Such names take all lanes, so a light stream shares one with those that have a similar timeout.
 /// Rule: ASK-10
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn light_streams_rarely_starve_beside_names_with_ids() {
     assert_rarely_starved(50, Variant::IdsInNames, 10);
 }
@@ -295,7 +295,7 @@ fn light_streams_rarely_starve_beside_names_with_ids() {
 /// A cancelled query keeps its slot at the responder, unknown to the caller.
 /// Rule: ASK-10
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn light_streams_rarely_starve_beside_cancelled_queries() {
     assert_rarely_starved(50, Variant::Cancelled, 10);
 }

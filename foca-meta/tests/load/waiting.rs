@@ -48,7 +48,7 @@ fn hundreds_of_tasks_wait_briefly_for_an_instant_handler() {
 
 /// Rule: ASK-10
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn hundreds_of_tasks_wait_briefly_for_a_minute() {
     for (callers, periods) in [(&[Tasks(200)][..], 5), (&[Tasks(500); 2], 1)] {
         sustain(Plan::new(callers, 16).with_link(0, 0), periods, |period| {
@@ -414,7 +414,7 @@ fn rate_recovers_after_the_peer_has_refused_everything() {
 /// `FOCA_SEEDS=100` runs more worlds.
 /// Rule: ASK-3, ASK-10
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn no_query_fails_while_its_peer_has_the_capacity() {
     for seed in crate::seeds() {
         let mut random = Random::new(salted(seed.into()));

@@ -35,7 +35,7 @@ fn start_of_a_whole_cluster_takes_few_datagrams() {
 
 /// Rule: META-9
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn constant_changes_of_all_stay_within_the_limit() {
     const MEMBERS: u16 = 200;
     let mut network = Network::new(salted(1));

@@ -212,7 +212,7 @@ fn simultaneous_bursts_reach_every_member() {
 
 /// Rule: EVENT-6
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn bursts_of_a_hundred_senders_reach_every_member() {
     let mut cluster = Cluster::new(100, Config::lan(), 1);
     cluster.burst(0..100, 64);
@@ -423,7 +423,7 @@ fn events_of_members_that_restarted_apart_reach_an_old_cluster() {
 
 /// Rule: EVENT-9
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn history_costs_no_event_at_any_size_or_clock() {
     let mut random = Random::new(salted(1));
     for seed in 0..15 {
@@ -439,7 +439,7 @@ fn history_costs_no_event_at_any_size_or_clock() {
 /// than 512 follow it, counting from five seconds before it.
 /// Rule: EVENT-2, EVENT-9
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn event_of_the_quiet_side_of_a_partition_reaches_the_busy_side() {
     for seed in 0..8 {
         let preceding = [210, 590][seed as usize % 2];
@@ -707,7 +707,7 @@ fn leave_reports_the_events_that_it_could_not_send() {
 /// `FOCA_SEEDS=100` runs more clusters.
 /// Rule: EVENT-6
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn bursts_reach_every_member_during_random_faults() {
     for seed in 0..u64::from(foca_core_support::seed_count(4)) {
         let mut random = Random::new(salted(seed));

@@ -88,7 +88,7 @@ fn steady_changes_miss_no_member() {
 
 /// Rule: META-3
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn steady_changes_miss_no_member_despite_loss() {
     let lossy = Workload {
         loss_percent: 2,
@@ -99,7 +99,7 @@ fn steady_changes_miss_no_member_despite_loss() {
 
 /// Rule: META-3
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn steady_changes_reach_members_without_a_value_while_others_crash() {
     let mixed = Workload {
         writers: 100,

@@ -179,7 +179,7 @@ fn neither_a_stop_nor_the_death_of_the_wrapper_postpones_the_deadline() {
 
 /// The active host may be a fresh heir, and may be in a planned stop, when it is cut off.
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn wrapper_of_a_stubborn_service_dies_in_a_partition() {
     let schedule = |cluster: &mut Cluster| {
         cluster.inject(0, Fault::Stop(50));
@@ -244,7 +244,7 @@ fn stutter(cluster: &mut Cluster, host: usize, length: u64, times: usize) {
 
 /// Two copies run if a host may start on its own lease.
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn leader_resumes_from_a_stall_without_its_network() {
     let schedule = |cluster: &mut Cluster| {
         cluster.cut(&[0, 3], FOREVER);
@@ -268,7 +268,7 @@ fn cut_heir(cluster: &mut Cluster, delay: Range<u64>, partner: usize, length: u6
 
 /// Two copies run if an heir has no probation.
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn heir_is_cut_off_before_peers_know_that_it_leads() {
     let schedule = |cluster: &mut Cluster| {
         cut_heir(cluster, 260..1_800, 3, FOREVER);
@@ -280,7 +280,7 @@ fn heir_is_cut_off_before_peers_know_that_it_leads() {
 
 /// Two copies run if a lease survives a stall of the heir.
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn heir_stalls_in_a_partition_before_it_leads() {
     // The stall begins before the heir has used its lease, or afterwards.
     for (cut_at, stall_at, length) in [(80, 80, 1_980), (260, 660, 1_900)] {
@@ -297,7 +297,7 @@ fn heir_stalls_in_a_partition_before_it_leads() {
 
 /// Two copies run unless short stalls add up.
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn heir_keeps_stalling_briefly_in_a_partition() {
     let schedule = |cluster: &mut Cluster| {
         cut_heir(cluster, 160..300, 3, FOREVER);
@@ -307,7 +307,7 @@ fn heir_keeps_stalling_briefly_in_a_partition() {
 }
 
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn stalled_heir_resumes_as_its_replacement_is_cut_off() {
     let schedule = |cluster: &mut Cluster| {
         let (before, after) = (cluster.draw(0..3_000), cluster.draw(2_500..6_000));
@@ -321,7 +321,7 @@ fn stalled_heir_resumes_as_its_replacement_is_cut_off() {
 }
 
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn leases_do_not_add_to_the_overlaps_of_two_coinciding_faults() {
     let partition_heals = |cluster: &mut Cluster| {
         cut_heir(cluster, 100..1_000, 4, 25_000);
@@ -374,7 +374,7 @@ fn random_fault(cluster: &mut Cluster) {
 }
 
 #[test]
-#[ignore = "long simulation, which the gate runs"]
+#[ignore = "long simulation, which the step `long-tests` runs"]
 fn copies_never_overlap_in_moves_under_random_faults() {
     let schedule = |cluster: &mut Cluster| {
         let round_trip = cluster.pick(&[1, 20, 100]);

@@ -410,6 +410,7 @@ impl Search {
 
 /// Rule: SHARD-2, SHARD-3, SHARD-4, SHARD-5, SHARD-6, SHARD-7, SHARD-11
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn no_shard_has_two_holders_and_all_run_again() {
     for seed in 0..seed_count(repeats(16)) {
         Search::new(seed.into()).search();
@@ -418,6 +419,7 @@ fn no_shard_has_two_holders_and_all_run_again() {
 
 /// Rule: SHARD-3, SHARD-6, SHARD-7
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn no_shard_is_taken_on_stale_claims() {
     for seed in 0..seed_count(repeats(16)) {
         Search::new(seed.into()).search_stale_claims();
