@@ -373,12 +373,14 @@ fn graceful_changes_neither_lose_nor_repeat_a_tick() {
 
 /// Rule: JOB-2, JOB-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn single_faults_lose_no_tick() {
     search(Faults::Single);
 }
 
 /// Rule: JOB-2, JOB-3, JOB-4
 #[test]
+#[ignore = "slow simulation, which the gate runs"]
 fn overlapping_faults_lose_no_tick_in_silence_and_repeat_only_the_last() {
     search(Faults::Overlapping);
 }
