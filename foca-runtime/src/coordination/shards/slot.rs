@@ -355,5 +355,14 @@ mod tests {
             assert_eq!(slot.deadline(delay), deadline, "{stage:?}");
             assert_eq!(slot.poll_timeout(at(100), delay), timeout.map(at));
         }
+
+        // Only the wait for a peer makes a wish from 90 s overdue.
+        let unheard = free_but(|it| it.confirmed = None);
+        for (situation, deadline) in [(unheard, 112), (free_but(|it| it.is_blocked = true), 102)] {
+            let mut slot = slot(Wanted(Some(at(90))), 90, 0);
+            assert_eq!(slot.update(situation), None);
+            let expected = (at(deadline), Awaited::Peer);
+            assert_eq!(slot.deadline(FREE.claim_delay), Some(expected));
+        }
     }
 }
